@@ -1,5 +1,8 @@
 // Package unixsock opens listening UNIX sockets. Some clients assume that the server is ready when the path exists.
 // So the path appears only when the socket has its owner and mode and accepts connections.
+//
+// A new listener may replace an old one at the same path, also one of another process. The old one never removes the
+// path of the new one. To ensure this, listeners lock the folder (flock) while they add or remove a path.
 package unixsock
 
 import (
@@ -13,12 +16,19 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"drystone.example/drystone/backend/model"
 )
 
 // PathMax is the maximum length of a socket's path in bytes: the kernel's limit of 108 without the final zero byte.
 const PathMax = 107
+
+// lockWait is the maximum time to wait for the lock of a folder. Listeners hold it for microseconds, but another program
+// may lock the same folder.
+const lockWait = 5 * time.Second
 
 // An Owner has the user and group that may connect, in addition to root. With the zero Owner, only the user of this
 // process may connect.
@@ -80,17 +90,49 @@ func (l *Listener) Path() string { return l.path }
 // still be accepted.
 func (l *Listener) Unpublish() error {
 	l.unpublish.Do(func() {
-		if now, err := os.Lstat(l.path); err == nil && os.SameFile(now, l.made) {
-			l.left = os.Remove(l.path)
+		err := whileLocked(filepath.Dir(l.path), func() error {
+			now, err := os.Lstat(l.path)
+			if err != nil || !os.SameFile(now, l.made) {
+				return err
+			}
+			return os.Remove(l.path)
+		})
+		if !errors.Is(err, fs.ErrNotExist) { // others may have removed it already, or the whole folder
+			l.left = err
 		}
 	})
 	return l.left
 }
 
-// Close stops listening and removes the path. It can be called more than once.
+// Close removes the path and stops listening. It can be called more than once. Each call returns after the path is
+// removed.
 func (l *Listener) Close() error {
+	// The path is first: after the socket is closed, the file system may give its inode number to a newer socket, which
+	// would then look like this one.
+	left := l.Unpublish()
 	l.close.Do(func() { l.err = l.UnixListener.Close() })
-	return errors.Join(l.err, l.Unpublish())
+	return errors.Join(left, l.err)
+}
+
+// whileLocked calls change while no other listener adds or removes a path in the folder.
+func whileLocked(folder string, change func() error) error {
+	f, err := os.Open(folder) //nolint:gosec // the folder of a socket
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }() // this unlocks it
+	for began := time.Now(); ; time.Sleep(time.Millisecond) {
+		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+		if err == nil {
+			return change()
+		}
+		if !errors.Is(err, unix.EWOULDBLOCK) {
+			return fmt.Errorf("lock the folder %s: %w", folder, err)
+		}
+		if time.Since(began) > lockWait {
+			return model.Errorf(model.Unavailable, "another program has locked the folder %s", folder)
+		}
+	}
 }
 
 func check(path string) error {
@@ -130,7 +172,7 @@ func publish(draft, path string, owner Owner) (os.FileInfo, error) {
 	if err != nil {
 		return nil, err
 	}
-	return made, os.Rename(draft, path)
+	return made, whileLocked(filepath.Dir(path), func() error { return os.Rename(draft, path) })
 }
 
 // keepZero returns -1 for zero, so that chown does not change the user or group.

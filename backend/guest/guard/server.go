@@ -63,8 +63,8 @@ type server struct {
 func (s *server) serve(ctx context.Context, l *unixsock.Listener) error {
 	var serving sync.WaitGroup
 	defer serving.Wait()
-	stop := context.AfterFunc(ctx, func() { _ = l.Close() })
-	defer stop()
+	defer func() { _ = l.Close() }() // also waits for the call below
+	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
 	for {
 		select {
 		case s.conns <- struct{}{}:

@@ -78,16 +78,16 @@ func (s *Server) URI() string { return "nbd+unix:///" + s.cfg.Name + "?socket=" 
 
 // Run serves clients until ctx ends. It then reads no more requests, waits up to ten seconds for those in flight, and
 // cancels the others. With Config.Resumes, it cancels all requests in flight at once and answers none of them. When
-// Run returns, no call of the Device is under way.
+// Run returns, no call of the Device is under way, and the path is removed.
 func (s *Server) Run(ctx context.Context) error {
 	var conns sync.WaitGroup
 	defer conns.Wait()
-	stop := context.AfterFunc(ctx, func() {
+	defer func() { // also waits for the call below
 		if err := s.l.Close(); err != nil {
 			s.log.Warn("nbd socket not closed cleanly", "err", err)
 		}
-	})
-	defer stop()
+	}()
+	defer context.AfterFunc(ctx, func() { _ = s.l.Close() })()
 	places := make(chan struct{}, connectionsMax)
 	for {
 		select {

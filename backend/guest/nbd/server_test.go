@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
@@ -466,6 +467,25 @@ func TestListenRefusals(t *testing.T) {
 	}
 	if got, _ := os.ReadDir(dir); len(got) != 2 {
 		t.Errorf("left behind: %v", got)
+	}
+}
+
+// When a server has ended, its path is free for the next one, even if the server ends before its first client.
+func TestPathIsGoneAtTheEnd(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "s")
+	for range 100 {
+		s, err := Listen(t.Context(), Config{Path: path, Device: newMemory(512)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		if err := s.Run(ctx); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
+			t.Fatalf("Run has returned, but its path is still there: %v", err)
+		}
 	}
 }
 

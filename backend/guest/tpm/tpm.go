@@ -256,10 +256,12 @@ func End(ctx context.Context, socket string) error {
 	if err != nil {
 		return fmt.Errorf("end a TPM: %w", err)
 	}
-	err = errors.Join(os.RemoveAll(folder(socket)), os.Remove(lockOf(socket)), lock.Close())
+	err = os.RemoveAll(folder(socket))
 	if e := os.Remove(socket); !errors.Is(e, os.ErrNotExist) {
 		err = errors.Join(err, e)
 	}
+	// The lock is last: without it, the socket may be that of a new TPM process.
+	err = errors.Join(err, os.Remove(lockOf(socket)), lock.Close())
 	if err != nil {
 		return fmt.Errorf("end a TPM: %w", err)
 	}

@@ -11,15 +11,18 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"drystone.example/drystone/backend/base/iobuf"
+	"drystone.example/drystone/backend/base/must"
 	"drystone.example/drystone/backend/guest/nbd"
 	"drystone.example/drystone/backend/model"
 )
@@ -164,7 +167,14 @@ func launch(t *testing.T, dir string, arriving bool) *machine {
 		_ = m.cmd.Wait()
 		close(m.ended)
 	}()
+	stalled := time.AfterFunc(time.Minute, func() {
+		_ = m.cmd.Process.Signal(syscall.SIGQUIT) // it prints the stacks of its goroutines
+		<-m.ended
+		debug.SetTraceback("all")
+		must.That(false, "a TPM process stands still; it has said: %s", m.said)
+	})
 	t.Cleanup(func() {
+		stalled.Stop()
 		m.kill()
 		if err := End(context.Background(), m.socket()); err != nil {
 			t.Error(err)
