@@ -68,11 +68,27 @@ var small = []Bound{
 	},
 	{
 		Name: "lost end", Disks: 2, Copies: 2, Pages: 1, Blocks: 1, Epochs: 1,
-		Writes: 1, Reigns: 3, Marks: 1, Losses: 1, Journal: true,
+		Writes: 1, Reigns: 3, Marks: 1, Losses: 1,
 	},
 	{
 		Name: "lost end and return", Disks: 2, Copies: 2, Pages: 1, Blocks: 1, Epochs: 1,
-		Writes: 2, Reigns: 1, Drops: 1, Joins: 1, Losses: 1, Journal: true,
+		Writes: 2, Reigns: 1, Drops: 1, Joins: 1, Losses: 1,
+	},
+	{
+		Name: "lost end, and a disk that starts later", Disks: 2, Copies: 2, Pages: 1, Blocks: 1, Epochs: 1,
+		Writes: 1, Reigns: 2, Drops: 1, Marks: 1, Losses: 1,
+	},
+	{
+		Name: "lost copies of a fill", Disks: 2, Copies: 2, Pages: 2, Blocks: 1, Epochs: 1,
+		Writes: 2, Reigns: 2, Joins: 1, Marks: 1, Losses: 1, Ahead: true, Away: true,
+	},
+	{
+		Name: "lost copies of a takeover", Disks: 2, Copies: 2, Pages: 2, Blocks: 1, Epochs: 1,
+		Writes: 2, Reigns: 3, Marks: 1, Losses: 1, Ahead: true,
+	},
+	{
+		Name: "lost removals", Disks: 2, Copies: 2, Pages: 1, Blocks: 1, Epochs: 2,
+		Writes: 2, Reigns: 2, Marks: 1, Losses: 1, Discard: true, Trim: true, Ahead: true,
 	},
 }
 
@@ -92,6 +108,9 @@ var clones = []Bound{
 	},
 	{
 		Name: "clone and crashes", Disks: 2, Copies: 2, Epochs: 1, Writes: 1, Reigns: 2, Crashes: 2,
+	},
+	{
+		Name: "clone and a lost end", Disks: 2, Copies: 2, Epochs: 1, Writes: 1, Reigns: 2, Drops: 1, Losses: 1,
 	},
 }
 
@@ -117,6 +136,13 @@ var wide = Bound{
 	Name: "random walks", Disks: 3, Copies: 2, Pages: 2, Blocks: 2, Epochs: 2,
 	Writes: 4, Reigns: 6, Drops: 6, Joins: 6, Marks: 3, Crashes: 4, Checkpoints: 4,
 	Discard: true, Trim: true, Overlap: true, Delay: true, Journal: true,
+}
+
+// lossy is the bound for random walks with losses. Each message is durable at once, so the walks get further.
+var lossy = Bound{
+	Name: "random walks with losses", Disks: 3, Copies: 2, Pages: 2, Blocks: 2, Epochs: 2,
+	Writes: 4, Reigns: 6, Drops: 6, Joins: 6, Marks: 3, Losses: 3,
+	Discard: true, Trim: true, Delay: true,
 }
 
 // large bounds are explored up to a limit of states, at night.
@@ -164,5 +190,25 @@ var large = []Bound{
 	{
 		Name: "crashes, two blocks", Disks: 2, Copies: 2, Pages: 1, Blocks: 2, Epochs: 1,
 		Writes: 3, Reigns: 2, Crashes: 2, Checkpoints: 2, Journal: true,
+	},
+	{
+		Name: "lost end, with drops and joins", Disks: 2, Copies: 2, Pages: 1, Blocks: 1, Epochs: 1,
+		Writes: 1, Reigns: 2, Drops: 1, Joins: 1, Marks: 1, Losses: 1,
+	},
+	{
+		Name: "lost copies of two fills", Disks: 2, Copies: 2, Pages: 1, Blocks: 1, Epochs: 1,
+		Writes: 2, Reigns: 3, Drops: 1, Joins: 2, Losses: 1, Ahead: true, Away: true,
+	},
+	{
+		Name: "lost copies of a fill, with watermarks", Disks: 2, Copies: 2, Pages: 1, Blocks: 1, Epochs: 1,
+		Writes: 2, Reigns: 2, Joins: 1, Marks: 1, Losses: 2, Ahead: true, Away: true,
+	},
+	{
+		Name: "lost end in three copies", Disks: 3, Copies: 3, Pages: 1, Blocks: 1, Epochs: 1,
+		Writes: 1, Reigns: 2, Drops: 1, Marks: 1, Losses: 1,
+	},
+	{
+		Name: "lost end and a substitute", Disks: 3, Copies: 2, Pages: 1, Blocks: 1, Epochs: 1,
+		Writes: 1, Reigns: 2, Drops: 1, Joins: 1, Losses: 1,
 	},
 }

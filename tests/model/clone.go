@@ -28,6 +28,7 @@ type FamilyDisk struct {
 
 	Promise Gen  // of the clone
 	Noted   bool // the clone has still to inherit
+	Sealed  bool // the clone was served, and all its members know that
 
 	Asked  Gen  // generation of a promise that is not durable yet; 0: none
 	Noting bool // the same batch notes that the clone has an origin
@@ -69,9 +70,9 @@ type Family struct {
 	From     uint8 // the epoch that the clone begins as
 
 	// The used part of the bounds, and the data that the guests have to see.
-	Writes, Takeovers, Drops, Joins, Crashes uint8
-	Snap                                     [maxEpochs + 1]uint8 // data of each epoch at its end
-	Want                                     uint8                // data of the clone
+	Writes, Takeovers, Drops, Joins, Crashes, Losses uint8
+	Snap                                             [maxEpochs + 1]uint8 // data of each epoch at its end
+	Want                                             uint8                // data of the clone
 }
 
 // A CloneModel is the design of clones within a bound, less one rule if there is a
@@ -298,9 +299,10 @@ func (m *CloneModel) takeCloneOver(s *Family, out emitFamily) {
 		}
 		out(Step{Name: "ask for a promise of the clone (disk)", A: uint8(d)}, &t)
 	}
-	if c.Gen != 0 && !c.Serves && c.active().without(s.Prepared) == 0 {
+	if c.Gen != 0 && !c.Serves && c.active().without(s.Prepared) == 0 && m.answers(s) {
 		t := *s
 		t.Of[clone].Serves = true
+		m.seal(&t)
 		out(Step{Name: "serve the clone (generation)", A: uint8(c.Gen)}, &t)
 	}
 }
@@ -349,8 +351,9 @@ func (m *CloneModel) cloneMembers(s *Family, out emitFamily) {
 	if c.Gen == 0 {
 		return
 	}
+	m.loseClone(s, out)
 	for d := range m.Disks {
-		m.dropMember(s, clone, d, s.Prepared, out)
+		m.dropMember(s, clone, d, s.Prepared.without(m.accused(s)), out)
 		if !c.Serves {
 			continue
 		}
@@ -359,6 +362,7 @@ func (m *CloneModel) cloneMembers(s *Family, out emitFamily) {
 			t := *s
 			m.fillClone(&t, c.active().first(), d)
 			t.Of[clone].Member[d] = Active
+			m.seal(&t)
 			out(Step{Name: "fill a member of the clone (disk)", A: uint8(d)}, &t)
 		case (role == Stale || role == Absent && c.active().count() < m.Copies) && s.Joins < m.Joins:
 			t := *s
@@ -367,5 +371,58 @@ func (m *CloneModel) cloneMembers(s *Family, out emitFamily) {
 			t.Prepared = t.Prepared.without(one(d))
 			out(Step{Name: "join the clone (disk)", A: uint8(d)}, &t)
 		}
+	}
+}
+
+// seal tells all active members that all of them have noted the origin. If one of them loses that, the others
+// know. Without an origin in the record, a disk that has lost everything would begin as zeros.
+func (m *CloneModel) seal(s *Family) {
+	for d := range m.Disks {
+		if s.Of[clone].Member[d] == Active && m.Losses > 0 && m.Mistake != CloneUnsealed {
+			s.Disk[d].Sealed = true
+		}
+	}
+}
+
+// accused returns the active members that have lost the seal, if another one has it.
+func (m *CloneModel) accused(s *Family) (set Set) {
+	active, whole := s.Of[clone].active(), Set(0)
+	for d := range m.Disks {
+		if active.has(d) && s.Disk[d].Sealed {
+			whole |= one(d)
+		}
+	}
+	if whole == 0 {
+		return 0
+	}
+	return active.without(whole)
+}
+
+// answers reports whether the active members can get the seal: none has lost its promise or an earlier seal.
+func (m *CloneModel) answers(s *Family) bool {
+	active := s.Of[clone].active()
+	for d := range m.Disks {
+		if s.Losses > 0 && active.has(d) && s.Disk[d].Promise != s.Of[clone].Gen {
+			return false
+		}
+	}
+	return m.accused(s) == 0
+}
+
+// loseClone takes from a disk all that it had confirmed for the clone. Another member has it.
+func (m *CloneModel) loseClone(s *Family, out emitFamily) {
+	active := s.Of[clone].active()
+	for d := range m.Disks {
+		if s.Losses == m.Losses || s.Disk[d].Promise == 0 || active.without(one(d)|m.accused(s)) == 0 {
+			continue
+		}
+		t := *s
+		t.Losses++
+		x := &t.Disk[d]
+		for e := range uint8(maxEpochs + 1) {
+			x.remove(clone, e)
+		}
+		x.Promise, x.Noted, x.Sealed, x.Asked, x.Noting = 0, false, false, 0, false
+		out(Step{Name: "lose all of the clone (disk)", A: uint8(d), Optional: true}, &t)
 	}
 }

@@ -7,8 +7,8 @@ type Image struct {
 	Mark    Stamp // the highest watermark heard
 	Page    [maxPages][maxEpochs]Version
 
-	// Applied is the last message applied from the last holder that, as the disk knows, has served.
-	// Settled is the newest stamp at or below the watermark.
+	// Applied is the last message applied from a holder that had found no loss on the disk: a seal, or a message
+	// of a holder that served. Settled is the newest stamp that all active members have, as far as the disk knows.
 	Applied, Settled Stamp
 }
 
@@ -17,10 +17,11 @@ type Image struct {
 type Entry struct {
 	Promise     Gen
 	Last, Mark  Stamp
+	Applied     Stamp
 	Page, Epoch uint8
 	Data        uint8 // blocks whose data is in the entry, by bit
 	Has         bool  // the entry has a version
-	Forgets     bool  // of a promise: the mistake LossForgotten
+	Settles     Stamp // all active members have the messages up to here
 	V           Version
 }
 
@@ -49,7 +50,8 @@ type Disk struct {
 	Stage uint8
 	Head  uint8 // where the journal was when the checkpoint began
 
-	Silent bool // opened, without a promise or the next message of its row since
+	Silent bool // opened after a crash; since then, no promise and no next message of its row
+	Doubt  bool // opened after a crash; since then, no message of a holder that serves
 }
 
 // latest returns the state that the next message is checked against. It includes the present batch.
@@ -78,8 +80,11 @@ func (i *Image) read(page, block uint8, epoch uint16) uint8 {
 // compose returns the change by a message.
 func (i *Image) compose(x *Msg) Entry {
 	e := Entry{
-		Promise: i.Promise, Last: max(i.Last, x.Order), Mark: max(i.Mark, x.Mark),
-		Page: x.Page, Epoch: x.Epoch,
+		Promise: i.Promise, Last: max(i.Last, x.Order), Mark: max(i.Mark, x.Mark), Applied: i.Applied,
+		Page: x.Page, Epoch: x.Epoch, Settles: x.Settles,
+	}
+	if x.Kind == MarkMsg || x.Mark.gen() == x.Order.gen() { // a holder that does not serve yet marks nothing but seals
+		e.Applied = x.Order
 	}
 	switch x.Kind {
 	case MarkMsg:
@@ -112,14 +117,15 @@ func (i *Image) compose(x *Msg) Entry {
 
 // install makes an entry count.
 func (i *Image) install(e *Entry) {
-	if e.Promise != i.Promise && (i.Mark.gen() == i.Promise || e.Forgets) {
-		i.Applied = i.Last
-	}
 	i.Promise, i.Last, i.Mark = e.Promise, e.Last, e.Mark
+	if e.Has && e.V.Stamp == 0 {
+		i.settle() // the stamp of a version counts although the version is removed
+	}
 	if e.Has {
 		i.Page[e.Page][e.Epoch] = e.V
 	}
 	i.settle()
+	i.Applied, i.Settled = e.Applied, max(i.Settled, e.Settles)
 }
 
 // settle clears the origin of versions at or below the watermark.
@@ -138,6 +144,9 @@ func (i *Image) settle() {
 func (m *Model) put(d *Disk, e Entry) {
 	if !m.Journal {
 		d.Now.install(&e)
+		if m.Losses > 0 {
+			d.remember(&e)
+		}
 		return
 	}
 	if d.Batched == 0 {
@@ -146,6 +155,23 @@ func (m *Model) put(d *Disk, e Entry) {
 	d.Next.install(&e)
 	d.Batch[d.Batched] = e
 	d.Batched++
+}
+
+// remember adds an entry to the journal of a disk without batches. If the journal is full, its oldest entry
+// cannot be lost any more.
+func (d *Disk) remember(e *Entry) {
+	if d.Logs == maxLog {
+		old := d.Log[0]
+		d.Kept.install(&old)
+		for b := range maxBlocks {
+			if old.Data>>b&1 != 0 {
+				d.Area[old.Page][old.Epoch][b] = old.V.Val[b]
+			}
+		}
+		d.Logs = uint8(copy(d.Log[:], d.Log[1:]))
+	}
+	d.Log[d.Logs] = *e
+	d.Logs++
 }
 
 // room reports whether the journal takes another entry before a checkpoint.
@@ -157,7 +183,11 @@ func (m *Model) room(d *Disk) bool {
 func (m *Model) promise(d *Disk, g Gen, last uint8) {
 	i := d.latest()
 	d.Silent = false
-	m.put(d, Entry{Promise: g, Last: max(i.Last, at(g, last)), Mark: i.Mark, Forgets: m.Mistake == LossForgotten})
+	e := Entry{Promise: g, Last: max(i.Last, at(g, last)), Mark: i.Mark, Applied: i.Applied}
+	if m.Mistake == LossForgotten {
+		e.Applied = i.Last
+	}
+	m.put(d, e)
 }
 
 // arrivals delivers messages to disks. A disk accepts only messages of the generation that it promised,
@@ -198,18 +228,23 @@ func (m *Model) arrive(s *State, i int, out emit) {
 	if m.Mistake == CopiesUnlisted && x.Kind == CopyMsg {
 		e.V.Made = 0
 	}
+	if m.Mistake == ServedOnly && x.Mark.gen() != x.Order.gen() {
+		e.Applied = disk.latest().Applied
+	}
 	x.Done = m.Mistake == Unordered || m.Mistake == NoFence
 	disk.Silent = false
+	disk.Doubt = disk.Doubt && x.Mark.gen() != x.Order.gen()
 	m.put(disk, e)
 	out(Step{Name: "arrive (disk, generation, number)", A: x.To, B: uint8(x.Order.gen()), C: x.Order.number()}, &t)
 }
 
 // journals lets the disks' journals make progress, and lets disks crash.
 func (m *Model) journals(s *State, out emit) {
-	if !m.Journal {
-		return
-	}
 	for d := range m.Disks {
+		if !m.Journal {
+			m.lose(s, d, out)
+			continue
+		}
 		if s.Disk[d].Batched > 0 {
 			t := *s
 			t.Disk[d].sync()
@@ -253,7 +288,7 @@ func (m *Model) checkpoint(s *State, d int, out emit) {
 		}
 	case flushing:
 		step.Name = "checkpoint has flushed the map (disk)"
-		disk.keep(1<<(1+maxPages*maxEpochs) - 1)
+		disk.keep()
 		if m.Mistake == UncertainDropped {
 			disk.Kept.forgetMade()
 		}
@@ -288,22 +323,11 @@ func (d *Disk) place(some int) {
 	}
 }
 
-// keep makes some of the map durable: bit 0 is the row, the others are versions.
-func (d *Disk) keep(some int) {
-	if some&1 != 0 {
-		d.Kept.Promise, d.Kept.Last, d.Kept.Mark = d.Now.Promise, d.Now.Last, d.Now.Mark
-		d.Kept.Applied, d.Kept.Settled = d.Now.Applied, d.Now.Settled
+// keep makes the map durable as it was when the checkpoint began.
+func (d *Disk) keep() {
+	for i := range d.Log[:d.Head] {
+		d.Kept.install(&d.Log[i])
 	}
-	bit := 1
-	for p := range d.Kept.Page {
-		for e := range d.Kept.Page[p] {
-			if some>>bit&1 != 0 {
-				d.Kept.Page[p][e] = d.Now.Page[p][e]
-			}
-			bit++
-		}
-	}
-	d.Kept.settle()
 }
 
 func (i *Image) forgetMade() {
@@ -315,8 +339,8 @@ func (i *Image) forgetMade() {
 }
 
 // crash discards a disk's data that is not durable, and replays the journal. The present batch survives
-// completely or not at all, because it has one checksum. Of the blocks being written in place, and of the
-// map being flushed, any part may survive.
+// completely or not at all, because it has one checksum. So does a flush of the map. Of the blocks being
+// written in place, any part may survive.
 func (m *Model) crash(s *State, d int, out emit) {
 	if s.Crashes == m.Crashes {
 		return
@@ -326,7 +350,7 @@ func (m *Model) crash(s *State, d int, out emit) {
 	case applying:
 		parts = 1 << m.Blocks // of the first page; the others are as good
 	case flushing:
-		parts = 1 << (1 + m.Epochs)
+		parts = 2
 	}
 	batches := uint8(0)
 	if s.Disk[d].Batched > 0 {
@@ -341,7 +365,9 @@ func (m *Model) crash(s *State, d int, out emit) {
 			case applying:
 				disk.place(some)
 			case flushing:
-				disk.keep(some)
+				if some != 0 {
+					disk.keep()
+				}
 			}
 			if whole != 0 {
 				disk.sync()
@@ -354,25 +380,6 @@ func (m *Model) crash(s *State, d int, out emit) {
 				A:    uint8(d), B: whole, C: uint8(some), Optional: true,
 			}, &t)
 		}
-	}
-}
-
-// lose crashes a disk that had confirmed writes without making them durable, or whose journal is damaged
-// at its end. Nothing after some entry is left. The other members have the data.
-func (m *Model) lose(s *State, d int, out emit) {
-	disk := &s.Disk[d]
-	if s.Losses == m.Losses || disk.Stage != noCheckpoint || disk.Batched != 0 ||
-		s.Rec.with(Active).without(s.Lost|one(d)) == 0 {
-		return
-	}
-	for left := range disk.Logs {
-		t := *s
-		t.Losses++
-		t.Lost |= one(d)
-		clear(t.Disk[d].Log[left:])
-		t.Disk[d].Logs = left
-		m.replay(&t.Disk[d])
-		out(Step{Name: "lose the end of the journal (disk, what is left)", A: uint8(d), B: left, Optional: true}, &t)
 	}
 }
 
@@ -410,5 +417,5 @@ func (m *Model) replay(d *Disk) {
 		}
 	}
 	d.Now, d.Next, d.Batch, d.Batched = i, Image{}, [maxBatch]Entry{}, 0
-	d.Stage, d.Head, d.Silent = noCheckpoint, 0, true
+	d.Stage, d.Head, d.Silent, d.Doubt = noCheckpoint, 0, true, true
 }

@@ -12,7 +12,8 @@
 //	acquire, lease          meta/lease.go, meta/admit.go, state.volumeAcquire
 //	propose, raft, hear     volume/commit.go, members.go (adopt), state.volumeMembers
 //	prepare                 volume/takeover.go, promise.go, disk.Prepare
-//	roll forward, serve     volume/takeover.go
+//	roll forward, serve     volume/takeover.go, roll.go
+//	accuse, seal            volume/lostend.go, seal.go
 //	write, complete, read   volume/write.go, job.go, row.go, read.go
 //	drop, join, activate    volume/commit.go (planColumn)
 //	fill, copies            volume/fill.go
@@ -24,12 +25,20 @@
 //
 // Three events need no steps. Late and lost messages: a message stays in the State until it has no further
 // effect. Lost answers: durable data stays durable, so a lost answer is the same as a holder that checks
-// later. A row that is sent again after a broken connection is the same as late messages.
+// later (for the exception, see lose). A row that is sent again after a broken connection is the same as late
+// messages.
 //
 // An old holder may continue beside the new one with its old knowledge (Bound.Overlap): it completes
 // messages in flight, fills and proposes. Each holder has its own view of the record, because raft's answers
 // may be late or lost (Bound.Delay). A crashed disk loses data that is not durable (Bound.Journal): batches
-// in flight, blocks in place and map entries not flushed, in any combination.
+// in flight, and any of the blocks in place. A flush of the map is one batch.
+//
+// A disk may also lose the end of its journal after it has confirmed it (Bound.Losses), if another active
+// member has lost nothing. No read may return older data, and no disk may be accused wrongly. Seals matter
+// only for that, so bounds without losses have none. A takeover that hears only disks with a doubtful end
+// waits for the others. The engine gives up after some time. The model has no time: if these disks have lost
+// something, the others answer in the end. So it says nothing about a loss on one disk while the other one is
+// gone for good, nor about losses on all copies at once.
 //
 // Not in a State: several columns, writes over several pages, places and their reuse, damaged data, full
 // disks, and the collection of data without a record.
@@ -47,5 +56,8 @@
 //	free                    agent/volumes/garbage.go, state.Pinned, disk/origin.go (bequeath)
 //	drop, let go, fill      volume/commit.go, fill.go
 //
-// Not in a Family: clones of clones, two clones of one origin, a leaf of several pages.
+// A disk may lose all that it had for the clone (Bound.Losses), but nothing of the origin.
+//
+// Not in a Family: clones of clones, two clones of one origin, a leaf of several pages, and a disk that loses
+// data of the origin before the clone was first served.
 package model

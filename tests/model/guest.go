@@ -60,13 +60,15 @@ func (m *Model) issue(s *State, k int, p, b uint8, out emit) {
 	out(Step{Name: "write (id, page, block)", A: t.Writes, B: p, C: b}, &t)
 }
 
-// begin draws a number and sends a message to all takers.
+// begin draws a number and sends a message, to all takers unless w names others.
 func (m *Model) begin(t *State, k int, w Pending, x Msg) {
 	h := &t.H[k]
 	h.Number++
 	x.Order, x.Mark = at(h.Gen, h.Number), h.Mark
 	w.Number = h.Number
-	w.Wait = m.takers(h, w.Page)
+	if w.Wait == 0 {
+		w.Wait = m.takers(h, w.Page)
+	}
 	h.Pend[h.Pends] = w
 	h.Pends++
 	for d := range m.Disks {
@@ -184,7 +186,10 @@ func (m *Model) cut(s *State, k int, out emit) {
 		return
 	}
 	t := *s
-	d := h.View.with(Active).first()
+	d, ok := m.source(s, h)
+	if !ok {
+		return
+	}
 	for p := range m.Pages {
 		for b := range m.Blocks {
 			t.Snap[h.View.Epoch][p][b] = s.Disk[d].Now.read(p, b, h.View.Epoch)

@@ -12,13 +12,23 @@ import "fmt"
 //	I5  A snapshot never changes until it is deleted.
 //	I6  When no message is in flight, all active members are equal.
 //	I7  A block matches its checksum.
+//	I9  A disk that has lost nothing is not accused of it.
+//	I10 A holder is fenced only if the volume has another one.
 //
 // I1, I3, I5 and I6 exclude a member that has lost confirmed writes, until a later holder has taken over and
-// serves. I2 has no exception.
+// serves. I2 has no exception. I8 is about clones (CloneModel.check).
 func (m *Model) check(s *State) string {
 	active := s.Rec.with(Active)
 	if active == 0 {
 		return "I1: no active member is left"
+	}
+	if s.Fenced {
+		return "I10: the holder was fenced, and no other one has the volume"
+	}
+	if h := &s.H[0]; h.Phase == Preparing && h.View.with(Active).without(h.Prepared) == 0 {
+		if set := m.accused(s, h).without(s.Lost); set != 0 {
+			return fmt.Sprintf("I9: disk %d has lost nothing, and is accused", set.first())
+		}
 	}
 	active = active.without(s.Lost)
 	for d := range m.Disks {
@@ -125,7 +135,7 @@ func (m *Model) checkQuiet(s *State, active Set) string {
 	for d := first + 1; d < m.Disks; d++ {
 		for p := range m.Pages {
 			for e := range m.Epochs {
-				if active.has(d) && !same(s.Disk[first].Now.Page[p][e], s.Disk[d].Now.Page[p][e]) {
+				if active.has(d) && !m.alike(s, first, d, p, e) {
 					return fmt.Sprintf("I6: nothing is under way, and disks %d and %d differ in page %d", first, d, p)
 				}
 			}
@@ -134,11 +144,33 @@ func (m *Model) checkQuiet(s *State, active Set) string {
 	return ""
 }
 
+// alike reports whether two disks have the same version. After a loss, a disk may still have a version that
+// was removed. But no kept epoch may read other data.
+func (m *Model) alike(s *State, a, b int, p uint8, e uint16) bool {
+	i, j := &s.Disk[a].Now, &s.Disk[b].Now
+	if s.Losses == 0 {
+		return same(i.Page[p][e], j.Page[p][e])
+	}
+	for n := range m.Blocks {
+		kept := s.Gone>>e&1 == 0 && e <= s.Rec.Epoch
+		if kept && s.plain(i.read(p, n, e)) != s.plain(j.read(p, n, e)) {
+			return false
+		}
+	}
+	return true
+}
+
 // tidy removes messages and proposals without any further effect, so that states with equal futures are
 // equal.
 func (m *Model) tidy(s *State) {
 	if m.Losses == 0 {
 		s.forgetEnds()
+	}
+	if s.Losses == m.Losses && !m.Journal {
+		for d := range s.Disk {
+			disk := &s.Disk[d]
+			disk.Log, disk.Logs, disk.Kept, disk.Area = [maxLog]Entry{}, 0, Image{}, [maxPages][maxEpochs][maxBlocks]uint8{}
+		}
 	}
 	kept := uint8(0)
 	for i := range s.Msg[:s.Msgs] {
@@ -182,7 +214,7 @@ func (s *State) forgetEnds() {
 	}
 	for d := range s.Disk {
 		disk := &s.Disk[d]
-		disk.Silent = false
+		disk.Silent, disk.Doubt = false, false
 		for _, i := range []*Image{&disk.Now, &disk.Next, &disk.Kept} {
 			i.Applied, i.Settled = 0, 0
 		}

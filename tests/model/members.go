@@ -9,7 +9,7 @@ func (m *Model) drop(s *State, k int, out emit) {
 	}
 	members := h.View.with(Active, Joining)
 	for set := Set(1); set < one(m.Disks); set++ {
-		if set.without(members) != 0 || h.View.with(Active).without(set)&h.Prepared == 0 {
+		if set.without(members) != 0 || m.unheard(s, k, h.View.with(Active).without(set)&h.Prepared) {
 			continue
 		}
 		t := *s
@@ -111,8 +111,8 @@ func (m *Model) blocked(h *Holder, d int, p uint8) bool {
 }
 
 func (m *Model) fillPage(s *State, k, d int, p uint8, out emit) {
-	source := s.H[k].View.with(Active).first()
-	if s.Disk[source].Silent && m.Mistake != LossRead {
+	source, ok := m.source(s, &s.H[k])
+	if !ok {
 		return
 	}
 	cutoff := s.H[k].View.Member[d].Cutoff
@@ -134,6 +134,16 @@ func (m *Model) fillPage(s *State, k, d int, p uint8, out emit) {
 		t.copyTo(k, d, p, uint8(e), from)
 	}
 	out(Step{Name: "fill (disk, page, from)", A: uint8(d), B: p, C: uint8(source)}, &t)
+}
+
+// source returns an active member that may be read.
+func (m *Model) source(s *State, h *Holder) (d int, ok bool) {
+	for d := range m.Disks {
+		if h.View.Member[d].Role == Active && (!s.Disk[d].Silent || m.Mistake == LossRead) {
+			return d, true
+		}
+	}
+	return 0, false
 }
 
 // differs reports whether a version must be copied or, if the source has none, removed: whenever the two
@@ -160,8 +170,8 @@ func (m *Model) differs(from, to Version, cutoff Stamp, substitute bool) bool {
 	return true
 }
 
-// activate proposes that a filled member is active. If the column then has all its copies, the same commit
-// lets the other members go.
+// activate proposes that a member is active after the column was filled and sealed. If the column then has
+// all its copies, the same commit lets the other members go.
 func (m *Model) activate(s *State, k int, out emit) {
 	h := &s.H[k]
 	active := h.View.with(Active)
@@ -169,7 +179,7 @@ func (m *Model) activate(s *State, k int, out emit) {
 		return
 	}
 	for d := range m.Disks {
-		if h.View.Member[d].Role != Joining || !h.Prepared.has(d) || !m.filled(s, h, d) {
+		if h.View.Member[d].Role != Joining || !h.Prepared.has(d) || !m.filled(s, h, d) || !m.sealed(s, k, d, out) {
 			continue
 		}
 		t := *s
@@ -218,7 +228,8 @@ func (m *Model) forget(s *State, k int, out emit) {
 				continue
 			}
 			t := *s
-			for b, v := range s.Disk[h.View.with(Active).first()].Now.Page[p][e].Val {
+			source, _ := m.source(s, h)
+			for b, v := range s.Disk[source].Now.Page[p][e].Val {
 				t.learn(p, uint8(b), v) // it is settled, so all members have it
 			}
 			m.begin(&t, k, Pending{Page: p, Block: wholePage}, Msg{Kind: CopyMsg, Page: p, Epoch: uint8(e)})
@@ -231,6 +242,9 @@ func (m *Model) settledTomb(s *State, h *Holder, p, e uint8) bool {
 	for d := range m.Disks {
 		if h.View.Member[d].Role != Active {
 			continue
+		}
+		if s.Disk[d].Silent && m.Mistake != LossRead {
+			return false
 		}
 		i := &s.Disk[d].Now
 		v := i.Page[p][e]

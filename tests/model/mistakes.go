@@ -49,6 +49,14 @@ const (
 	LossForgotten
 	LossRead
 	CutoffTrusted
+	FillUnsealed
+	FillUnsettled
+	RollUnsealed
+	RollUpwards
+	ServedOnly
+	DropUnheard
+	DropUnproven
+	GapFences
 
 	// Of clones.
 	CloneOpen
@@ -66,6 +74,7 @@ const (
 	ReadBare
 	FillBare
 	UncountedShare
+	CloneUnsealed
 
 	mistakes
 )
@@ -110,6 +119,14 @@ var mistakeName = [mistakes]string{
 	LossForgotten: "a disk forgets what it has lost with the next promise",
 	LossRead:      "a disk is read before the next of its row has come",
 	CutoffTrusted: "a delta takes what is below the cutoff for granted",
+	FillUnsealed:  "a filled member becomes active without a seal",
+	FillUnsettled: "a filled member becomes active before all know of its seal",
+	RollUnsealed:  "a takeover that has copied serves without a seal",
+	RollUpwards:   "a takeover copies the oldest epoch first",
+	ServedOnly:    "a disk reports only messages of holders that have served",
+	DropUnheard:   "a takeover that hears only disks with a doubtful end drops the others",
+	DropUnproven:  "a holder drops the last member that has answered since it was opened",
+	GapFences:     "a disk that has lost its promise fences the holder",
 
 	CloneOpen:      "a clone begins as an epoch that goes on",
 	CloneInFlight:  "a clone is made with writes in flight",
@@ -126,4 +143,5 @@ var mistakeName = [mistakes]string{
 	ReadBare:       "a clone is read before it has inherited",
 	FillBare:       "a member is filled from one that has not inherited",
 	UncountedShare: "a shared place is not counted",
+	CloneUnsealed:  "a clone is served without a seal",
 }

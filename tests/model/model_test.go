@@ -14,7 +14,7 @@ import (
 var (
 	nightly = flag.Bool("model.large", false, "explore the large bounds too")
 	limit   = flag.Int("model.limit", 3_000_000, "states at most of a large bound")
-	walks   = flag.Int("model.walks", 1000, "random walks")
+	walks   = flag.Int("model.walks", 1500, "random walks, a third of them with losses")
 )
 
 // Every state within the bounds keeps every invariant. The small bounds are
@@ -82,9 +82,18 @@ func TestMistakesAreCaught(t *testing.T) {
 		LossForgotten:    "lost end",
 		LossRead:         "lost end",
 		CutoffTrusted:    "lost end and return",
+		FillUnsealed:     "lost copies of a fill",
+		FillUnsettled:    "lost copies of a fill",
+		RollUnsealed:     "lost copies of a takeover",
+		RollUpwards:      "lost removals",
+		ServedOnly:       "lost copies of a takeover",
+		DropUnheard:      "lost end, and a disk that starts later",
+		DropUnproven:     "lost end, and a disk that starts later",
+		GapFences:        "lost end",
 		NoteUnsynced:     "clone and crashes",
 		NoteAgain:        "clone and discard",
 		FillBare:         "clone with drops and joins",
+		CloneUnsealed:    "clone and a lost end",
 	}
 	for k := None + 1; k < mistakes; k++ {
 		t.Run(mistakeName[k], func(t *testing.T) {
@@ -136,9 +145,11 @@ func TestRandomWalks(t *testing.T) {
 	}
 	taken := map[string]int{}
 	total := 0
-	m := Model{Bound: wide}
 	for n := range *walks {
-		seed := first + uint64(n)
+		seed, m := first+uint64(n), Model{Bound: wide}
+		if n%3 == 2 {
+			m.Bound = lossy
+		}
 		what, path := m.Walk(rand.New(rand.NewPCG(seed, 1)), 300)
 		for _, s := range path {
 			taken[s.Name]++
@@ -155,6 +166,7 @@ func TestRandomWalks(t *testing.T) {
 		"delete snapshot", "trim",
 		"propose to drop (", "propose to drop with a substitute", "propose to join", "fill",
 		"propose active", "arrive", "sync batch", "crash and replay",
+		"lose the end", "answer, and lose", "propose to drop those with lost data", "seal", "seal the takeover", "fenced",
 		"checkpoint begins", "checkpoint has synced", "checkpoint has flushed", "checkpoint moves",
 	} {
 		found := 0

@@ -83,6 +83,22 @@ func (m *Model) lease(s *State, k int, out emit) {
 	out(step, &t)
 }
 
+// fence ends a holder when a disk has promised a later one. A lower promise does not end it: then the disk
+// has lost its promise to this holder.
+func (m *Model) fence(s *State, k int, out emit) {
+	h := &s.H[k]
+	for d := range m.Disks {
+		promised := s.Disk[d].Now.Promise
+		if !h.Prepared.has(d) || promised <= h.Gen && (promised == h.Gen || m.Mistake != GapFences) {
+			continue
+		}
+		t := *s
+		t.end(k)
+		t.Fenced = h.Gen == s.Rec.Gen
+		out(Step{Name: "fenced (generation, disk)", A: uint8(h.Gen), B: uint8(d)}, &t)
+	}
+}
+
 // propose begins a compare-and-swap on the record as the holder knows it. The caller has checked
 // mayPropose.
 func (s *State) propose(k int) *Proposal {
@@ -192,7 +208,10 @@ func (s *State) adopt(k int) {
 func (s *State) believe(k int, members [maxDisks]Member) {
 	h := &s.H[k]
 	for d := range members {
-		if h.View.Member[d].Role == members[d].Role || members[d].Role == Active {
+		if h.View.Member[d].Role == members[d].Role {
+			continue
+		}
+		if h.Seal[d], h.Sealed[d] = 0, 0; members[d].Role == Active {
 			continue
 		}
 		h.Asked, h.Prepared = h.Asked.without(one(d)), h.Prepared.without(one(d))

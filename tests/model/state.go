@@ -127,18 +127,19 @@ const (
 
 // A Msg was sent and may arrive at any time, or never.
 type Msg struct {
-	To    uint8
-	Kind  MsgKind
-	Order Stamp
-	Mark  Stamp
-	Page  uint8
-	Epoch uint8
-	Block uint8
-	Val   uint8
-	Tomb  bool
-	Done  bool  // it was applied; used only if messages may arrive in any order
-	Prev  Stamp // the previous one in the row; used only if disks lose confirmed writes
-	V     Version
+	To      uint8
+	Kind    MsgKind
+	Order   Stamp
+	Mark    Stamp
+	Page    uint8
+	Epoch   uint8
+	Block   uint8
+	Val     uint8
+	Tomb    bool
+	Done    bool  // it was applied; used only if messages may arrive in any order
+	Settles Stamp // of a seal: all active members have the messages up to here
+	Prev    Stamp // the previous one in the row; used only if disks lose confirmed writes
+	V       Version
 }
 
 // A Pending message was sent, and some members have not applied it yet. If Val is zero, no guest waits for
@@ -159,7 +160,8 @@ type Phase uint16
 const (
 	Gone      Phase = iota // crashed, released or fenced: only its messages live on
 	Preparing              // has the generation, collects promises
-	Rolling                // has sent the roll-forward
+	Sealing                // has sent the roll-forward, and a seal
+	Rolling                // has sent all that the members need before it serves
 	Serving
 )
 
@@ -190,6 +192,8 @@ type Holder struct {
 	Filled  [maxDisks]uint8           // pages that were filled, by bit
 	FillAt  [maxDisks][maxPages]uint8 // first number of the copy of a page
 	FillEnd [maxDisks][maxPages]uint8 // and the last
+	Seal    [maxDisks]uint8           // number of the first message of the seal after filling a disk
+	Sealed  [maxDisks]uint8           // and of the second
 }
 
 // busy reports whether something in flight overlaps a block.
@@ -221,6 +225,7 @@ type State struct {
 	Floor    [maxPages][maxBlocks]uint8
 	Gone     uint8 // deleted snapshots, by bit
 	Lost     Set   // disks that have lost confirmed writes, until they are examined
+	Fenced   bool  // the last holder ended, although no other one has the volume
 	Snap     [maxEpochs][maxPages][maxBlocks]uint8
 }
 

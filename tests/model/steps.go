@@ -10,6 +10,8 @@ type Bound struct {
 	Drops, Joins, Marks  uint8
 	Crashes, Checkpoints uint8
 	Losses               uint8 // disks that lose confirmed writes
+	Ahead                bool  // at the start, the last disk has writes that the others have not received
+	Away                 bool  // at the start, the last disk is stale
 	Discard              bool
 	Trim                 bool // snapshots are deleted
 	Overlap              bool // an old holder lives on, without its lease
@@ -39,7 +41,29 @@ func (m *Model) start() State {
 	for d := range m.Copies {
 		s.Rec.Member[d].Role = Active
 	}
+	last := m.Copies - 1
+	if m.Away {
+		s.Rec.Member[last].Role = Stale
+	}
+	if m.Ahead {
+		m.ahead(&s, last)
+	}
 	return s
+}
+
+// ahead gives one disk a write to each page. The holder died before the others received them.
+func (m *Model) ahead(s *State, d int) {
+	disk := &s.Disk[d]
+	i := &disk.Now
+	for p := range m.Pages {
+		s.Writes++
+		i.Last = at(0, s.Writes)
+		v := Version{Stamp: i.Last, Made: i.Last}
+		v.Val[0] = s.Writes
+		i.Page[p][0], disk.Area[p][0] = v, v.Val
+	}
+	i.Applied = i.Last
+	disk.Kept = *i
 }
 
 // steps emits every state one step away from s.
@@ -61,6 +85,7 @@ func (m *Model) holder(s *State, k int, out emit) {
 	h := &s.H[k]
 	m.hear(s, k, out)
 	m.prepare(s, k, out)
+	m.accuse(s, k, out)
 	m.rollForward(s, k, out)
 	m.serve(s, k, out)
 	if h.Phase == Serving {
@@ -81,6 +106,7 @@ func (m *Model) holder(s *State, k int, out emit) {
 	m.drop(s, k, out)
 	m.giveUp(s, k, out)
 	m.lease(s, k, out)
+	m.fence(s, k, out)
 	m.leave(s, k, out)
 }
 

@@ -61,48 +61,45 @@ func (m *Model) promised(t *State, k, d int, mark Stamp) {
 	}
 }
 
-// rollForward makes each version that an active member lists equal on all active members. If one of them
-// has lost confirmed writes, it does so for all versions. Copies keep their stamp and carry the old
-// watermark. The active members must be certain, so no proposal may be pending.
+// rollForward makes each version that an active member lists equal on all active members. Copies keep their
+// stamp and carry the old watermark. The active members must be certain, so no proposal may be pending. None
+// of them may have lost confirmed data.
 func (m *Model) rollForward(s *State, k int, out emit) {
 	h := &s.H[k]
 	active := h.View.with(Active)
-	if h.Phase != Preparing || active.without(h.Prepared) != 0 || h.Awaits || h.Unsure {
+	if h.Phase != Preparing || active.without(h.Prepared) != 0 || h.Awaits || h.Unsure ||
+		m.accused(s, h) != 0 && m.Mistake != LossUnseen {
 		return
+	}
+	for d := range m.Disks {
+		if active.has(d) && s.Disk[d].Now.Promise != h.Gen {
+			return // it has lost its promise, and is not listed
+		}
 	}
 	t := *s
 	t.H[k].Phase = Rolling
-	lost := m.lostEnd(s, active)
+	listed := false
 	for p := range m.Pages {
-		for e := range m.Epochs {
-			m.rollVersion(&t, k, p, uint8(e), active, lost)
+		for i := range m.Epochs {
+			e := m.Epochs - 1 - i // the newest first: a tombstone before the data below it
+			if m.Mistake == RollUpwards {
+				e = i
+			}
+			listed = m.rollVersion(&t, k, p, uint8(e), active) || listed
 		}
+	}
+	if listed && m.Losses > 0 && m.Mistake != RollUnsealed {
+		m.tellAll(&t, k, 0)
+		t.H[k].Phase = Sealing
 	}
 	out(Step{Name: "roll forward (generation)", A: uint8(h.Gen)}, &t)
 }
 
-// lostEnd reports whether an active member has lost confirmed writes. Members apply messages in order. So
-// a member has lost some if another one has settled a stamp after the member's last applied message.
-func (m *Model) lostEnd(s *State, active Set) bool {
-	settled := Stamp(0)
-	for d := range m.Disks {
-		if active.has(d) {
-			settled = max(settled, s.Disk[d].Now.Settled)
-		}
-	}
-	for d := range m.Disks {
-		if active.has(d) && s.Disk[d].Now.Applied < settled && m.Mistake != LossUnseen {
-			return true
-		}
-	}
-	return false
-}
-
-// rollVersion sends the newest copy of a version to the members with another one.
-func (m *Model) rollVersion(t *State, k int, p, e uint8, active Set, lost bool) {
+// rollVersion sends the newest copy of a version to the members with another one, if a member lists the
+// version. It reports whether one does.
+func (m *Model) rollVersion(t *State, k int, p, e uint8, active Set) (listed bool) {
 	h := &t.H[k]
 	var newest Version
-	listed := lost
 	for d := range m.Disks {
 		if !active.has(d) {
 			continue
@@ -120,6 +117,7 @@ func (m *Model) rollVersion(t *State, k int, p, e uint8, active Set, lost bool) 
 			t.copyTo(k, d, p, e, newest)
 		}
 	}
+	return listed
 }
 
 // copyTo sends a copy with the number just drawn.
@@ -133,7 +131,7 @@ func (s *State) copyTo(k, d int, p, e uint8, v Version) {
 // below settled, and the watermark moves.
 func (m *Model) serve(s *State, k int, out emit) {
 	h := &s.H[k]
-	if h.Phase != Rolling {
+	if h.Phase != Rolling && h.Phase != Sealing {
 		return
 	}
 	for d := range m.Disks {
@@ -143,18 +141,20 @@ func (m *Model) serve(s *State, k int, out emit) {
 		}
 	}
 	t := *s
+	if h.Phase == Sealing {
+		t.H[k].Phase = Rolling
+		m.tellAll(&t, k, at(h.Gen, h.Number))
+		out(Step{Name: "seal the takeover (generation)", A: uint8(h.Gen)}, &t)
+		return
+	}
 	t.H[k].Phase, t.H[k].Roll = Serving, [maxDisks]uint8{}
 	t.H[k].Mark = at(h.Gen, h.Number)
 	t.found(h.View.with(Active), h.Gen)
 	out(Step{Name: "serve (generation)", A: uint8(h.Gen)}, &t)
 }
 
-// found clears the losses of active members that took part in the promises. If all active members have
-// lost data, nothing can restore it, and the remaining data counts as correct.
+// found clears the losses of active members that took part in the promises.
 func (s *State) found(active Set, g Gen) {
-	if active.without(s.Lost) == 0 {
-		s.Floor = [maxPages][maxBlocks]uint8{}
-	}
 	for d := range s.Disk {
 		if active.has(d) && s.Disk[d].Now.Promise == g && !s.Disk[d].Silent {
 			s.Lost = s.Lost.without(one(d))

@@ -19,7 +19,10 @@ func (m *Model) trim(s *State, k int, out emit) {
 	if !m.Trim || h.Pends == maxPending {
 		return
 	}
-	source := h.View.with(Active).first()
+	source, ok := m.source(s, h)
+	if !ok {
+		return
+	}
 	for p := range m.Pages {
 		if h.busy(p, wholePage) || m.copied(s, h, p) {
 			continue
