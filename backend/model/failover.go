@@ -3,6 +3,7 @@ package model
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -131,8 +132,11 @@ type FailoverMachine struct {
 	Started  time.Time      `json:"started,omitzero"`   // of a rehearsal: when the clone first ran
 	Ready    time.Time      `json:"ready,omitzero"`     // when its probe succeeded
 	Skipped  bool           `json:"skipped,omitempty"`  // an operator decided that the other machines do not wait for it
+	Off      bool           `json:"off,omitempty"`      // an operator starts it, and not the failover
 	Kept     string         `json:"kept,omitempty"`     // name of the machine with the data that only this cluster had
 	Problem  string         `json:"problem,omitempty"`  // why the machine is not in the desired state yet
+
+	Disconnected bool `json:"disconnected,omitempty"` // its network cards are disconnected at the target
 }
 
 // A FailoverStep is a state that a half has reached.
@@ -157,6 +161,7 @@ const (
 	MaxFailoverKey = 64       // bytes
 	MaxAccepted    = 500
 	MaxChecks      = 256
+	MaxSteps       = 16 // states of the other half that a half records
 	MaxAside       = 16 // how often a machine can be switched to another snapshot in one failover
 )
 
@@ -207,5 +212,14 @@ func (f Failover) NeedsApproval() bool {
 	return f.Kind == FailoverUnplanned && f.State == FailoverWaiting
 }
 
+const handover = "failover-"
+
 // HandoverName returns the name of each machine's last snapshot before it moves.
-func (f Failover) HandoverName() string { return "failover-" + f.ID.String() }
+func (f Failover) HandoverName() string { return handover + f.ID.String() }
+
+// IsHandover reports whether a snapshot has the name that a failover gives to a machine's last snapshot.
+func (s Snapshot) IsHandover() bool {
+	id, is := strings.CutPrefix(s.Name, handover)
+	_, err := ParseID[FailoverID](id)
+	return is && err == nil
+}

@@ -21,6 +21,9 @@ type Node struct {
 	// away. Zero: it runs machines.
 	Maintenance time.Time `json:"maintenance,omitzero"`
 
+	// Rebooting is when the node began to reboot. Zero: it does not reboot.
+	Rebooting time.Time `json:"rebooting,omitzero"`
+
 	// Unawaited is when an operator said that the node will not come back, so its data is copied at once.
 	// Zero: the node is up, or the cluster waits for it.
 	Unawaited time.Time `json:"unawaited,omitzero"`
@@ -28,6 +31,9 @@ type Node struct {
 
 // InMaintenance reports whether the node is being drained or is drained.
 func (n Node) InMaintenance() bool { return !n.Maintenance.IsZero() }
+
+// RebootMost is how long a node may reboot. After that, the others no longer wait for it.
+const RebootMost = time.Hour
 
 type DiskState string
 
@@ -113,6 +119,14 @@ type Ailment struct {
 	Errors uint64 // damaged blocks, since the disk was formatted
 	Slow   Slowness
 	Device Hardware // only if its health is HealthFailing
+	Silent Silence
+}
+
+// A Silence says that a disk's device did not answer for some seconds, within the last hour. The zero Silence says that
+// it has always answered.
+type Silence struct {
+	Lasts bool          `json:"lasts,omitempty"` // it does not answer now, or has answered again only for a moment
+	Most  time.Duration `json:"most,omitempty"`  // the longest time
 }
 
 // A Slowness compares a disk's speed with the others, as measured by the holders of volumes.
@@ -140,6 +154,7 @@ type DiskUsage struct {
 	Map MapCache `json:"map"`
 
 	Hardware Hardware `json:"hardware,omitzero"` // only of block devices
+	Silent   Silence  `json:"silent,omitzero"`
 }
 
 // A FreeDisk is an unused block device that could become a disk of the pool.

@@ -88,6 +88,9 @@ func (a Actor) Person() string {
 // System is the actor of the cluster's own loops.
 var System = Actor{User: "system"}
 
+// RootName is the name under which events, tasks and the audit log show root on a node.
+const RootName = "root"
+
 // A Secret is text that is printed as [redacted], so that it cannot leak into logs. It cannot be compared
 // with ==; call Reveal to use the text.
 type Secret struct {

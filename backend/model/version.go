@@ -5,4 +5,4 @@ var Version = "devel"
 
 // Level is the version of the record's content. It grows by one with each release that adds something to the
 // record; package meta/command describes the consequences. Only nodes use it: people see Version.
-const Level = 2
+const Level = 3

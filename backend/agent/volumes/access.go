@@ -104,9 +104,27 @@ var _ volume.Record = recordAccess{}
 func (r recordAccess) ChangeMembers(ctx context.Context, id model.VolumeID, gen model.Generation,
 	rev model.Revision, changes []model.MemberChange,
 ) (model.Volume, error) {
+	if len(changes) == 0 {
+		return r.touch(ctx, id, gen, rev)
+	}
 	return command.Apply(ctx, r.a.Meta, model.System, command.VolumeMembers{
 		Volume: id, Generation: gen, Revision: rev, Changes: changes,
 	})
+}
+
+// touch raises the revision of a volume's record.
+func (r recordAccess) touch(ctx context.Context, id model.VolumeID, gen model.Generation, rev model.Revision,
+) (model.Volume, error) {
+	rec, err := r.Volume(ctx, id)
+	switch {
+	case err != nil:
+		return rec, err
+	case rec.Generation != gen:
+		return rec, model.Errorf(model.Fenced, "generation %d of the volume %q has ended", gen, rec.Name)
+	case rec.Revision != rev:
+		return rec, model.Errorf(model.Conflict, "the volume %q has changed meanwhile", rec.Name)
+	}
+	return command.Apply(ctx, r.a.Meta, model.System, command.TouchVolume(rec))
 }
 
 // Kept reads a volume's record, and the epochs whose data must be kept. The read is linearizable.

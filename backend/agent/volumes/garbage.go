@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"drystone.example/drystone/backend/agent/local"
@@ -32,47 +33,59 @@ const (
 // Data that a clone needs from its origin stays while the record names the origin. After that the clone's disks know
 // which of the data they need. The holder is asked for its record after the record was read. It ignores answers that
 // still arrive from a disk that is no longer a member (volume.readFrom).
+//
+// A disk that does not answer does not hold up the others.
 func (a *Agent) collectGarbage(ctx context.Context) (waits bool, err error) {
+	var mu sync.Mutex // guards the results
+	var errs []error
+	a.disks.Each("free data", func(d *disk.Disk) {
+		w, err := a.collectGarbageOn(ctx, d)
+		mu.Lock()
+		defer mu.Unlock()
+		waits, errs = waits || w, append(errs, err)
+	})
+	mu.Lock()
+	defer mu.Unlock()
+	return waits, errors.Join(errs...)
+}
+
+// collectGarbageOn is collectGarbage for one disk.
+func (a *Agent) collectGarbageOn(ctx context.Context, d *disk.Disk) (waits bool, err error) {
+	held, err := d.Held(ctx)
+	if err != nil {
+		return false, fmt.Errorf("list the volumes on disk %s: %w", d.ID(), err)
+	}
+	if len(held) == 0 {
+		return false, nil
+	}
+	view, err := a.Meta.View(ctx)
+	if err != nil {
+		return false, err
+	}
 	var errs []error
 	var usage map[model.NodeID]local.Report
-	for _, d := range a.disks.All() {
-		held, err := d.Held(ctx)
-		if err != nil {
-			errs = append(errs, fmt.Errorf("list the volumes on disk %s: %w", d.ID(), err))
+	for _, h := range held {
+		if view.Pinned(h.Volume, d.ID()) {
 			continue
 		}
-		if len(held) == 0 {
-			continue
+		rec, err := view.SharedVolume(h.Volume)
+		if err == nil && rec.Holder != 0 && usage == nil {
+			usage = a.Reports(ctx)
 		}
-		view, err := a.Meta.View(ctx)
-		if err != nil {
-			return false, err
+		switch {
+		case view.VolumeDeleted(h.Volume):
+			if err = d.DropVolume(ctx, h.Volume); err != nil {
+				err = fmt.Errorf("free volume %s on disk %s: %w", h.Volume, d.ID(), err)
+			}
+		case err != nil: // the volume neither exists nor was deleted: that is unexpected, so its data stays
+			err = fmt.Errorf("look up volume %s on disk %s: %w", h.Volume, d.ID(), err)
+		case isMember(rec, h, d.ID()):
+		case !knowsRecord(rec, usage):
+			waits = true
+		default:
+			err = freeColumn(ctx, d, h)
 		}
-		for _, h := range held {
-			if view.Pinned(h.Volume, d.ID()) {
-				continue
-			}
-			rec, err := view.SharedVolume(h.Volume)
-			if err == nil && rec.Holder != 0 && usage == nil {
-				usage = a.Reports(ctx)
-			}
-			switch {
-			case view.VolumeDeleted(h.Volume):
-				if err = d.DropVolume(ctx, h.Volume); err != nil {
-					err = fmt.Errorf("free volume %s on disk %s: %w", h.Volume, d.ID(), err)
-				}
-			case err != nil: // the volume neither exists nor was deleted: that is unexpected, so its data stays
-				err = fmt.Errorf("look up volume %s on disk %s: %w", h.Volume, d.ID(), err)
-			case isMember(rec, h, d.ID()):
-			case !knowsRecord(rec, usage):
-				waits = true
-			default:
-				err = freeColumn(ctx, d, h)
-			}
-			if err != nil {
-				errs = append(errs, err)
-			}
-		}
+		errs = append(errs, err)
 	}
 	return waits, errors.Join(errs...)
 }

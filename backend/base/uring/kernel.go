@@ -20,8 +20,9 @@ const (
 	opFsync   = 3
 	opRead    = 22
 	opWrite   = 23
-	datasync  = 1 // IORING_FSYNC_DATASYNC
-	regEvent  = 4 // IORING_REGISTER_EVENTFD
+	datasync  = 1  // IORING_FSYNC_DATASYNC
+	regEvent  = 4  // IORING_REGISTER_EVENTFD
+	regMost   = 19 // IORING_REGISTER_IOWQ_MAX_WORKERS, Linux 5.15
 	mapSQEs   = 0x10000000
 	singleMap = 1 // IORING_FEAT_SINGLE_MMAP, Linux 5.4
 	// coopTasks is IORING_SETUP_COOP_TASKRUN, from Linux 5.19. With it, a completion does not interrupt the thread
@@ -139,12 +140,26 @@ func (k *kernelRing) setUp(p *ringParams) (err error) {
 	if errno != 0 {
 		return errors.Join(fmt.Errorf("register eventfd: %w", errno), k.event.Close())
 	}
+	k.allowWorkers()
 	k.free = make(chan uint32, p.sqEntries)
 	k.pending = make([]atomic.Pointer[Request], p.sqEntries)
 	for i := range p.sqEntries {
 		k.free <- i
 	}
 	return nil
+}
+
+// workersMost is how many requests of a thread may wait in the kernel's worker threads: all requests of several rings.
+const workersMost = 8 * depth
+
+// allowWorkers raises the limit of the kernel's worker threads. The kernel gives a request to a worker if the request
+// has to wait before the device has it, as every sync does. The workers belong to the thread that has submitted the
+// request, and not to the ring. With the kernel's limit, a few times the number of processors, a device that hangs
+// could occupy all workers, and the requests to other devices would wait too. A kernel that is too old keeps its limit.
+func (k *kernelRing) allowWorkers() {
+	most := [2]uint32{workersMost, 0} // of requests to files and devices; 0: the others keep theirs
+	_, _, _ = unix.Syscall6(unix.SYS_IO_URING_REGISTER, uintptr(k.fd), regMost,
+		uintptr(unsafe.Pointer(&most)), 2, 0, 0) //nolint:gosec // as above
 }
 
 // table returns n entries of the memory that is shared with the kernel. The conversion is safe because the kernel has

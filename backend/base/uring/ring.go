@@ -51,7 +51,7 @@ type Options struct {
 func Open(f *os.File, o Options) (*Ring, error) {
 	r := &Ring{file: f, fd: int(f.Fd())}
 	r.more.L, r.idle.L = &r.mu, &r.mu
-	if !o.Plain {
+	if !o.Plain && !submitWaits(r.fd) {
 		k, err := newKernelRing(depth)
 		switch {
 		case err == nil:
@@ -71,6 +71,14 @@ func Open(f *os.File, o Options) (*Ring, error) {
 	r.tasks.Go(r.submit)
 	r.tasks.Go(r.complete)
 	return r, nil
+}
+
+// submitWaits reports whether submitting a request to a file may take as long as the request. That is so for files of
+// FUSE. They have a poll operation that always reports that the file is ready. From that, Linux 6.10 and later conclude
+// that a request does not wait. But submit must not wait: it would block the whole process.
+func submitWaits(fd int) bool {
+	var s unix.Statfs_t
+	return unix.Fstatfs(fd, &s) == nil && s.Type == unix.FUSE_SUPER_MAGIC
 }
 
 // Native reports whether the Ring uses io_uring.

@@ -50,6 +50,15 @@ func free(ctx context.Context, sys string) (out model.FreeDisk, free bool) {
 	if _, err := layOut(dev.Size, dev.sector); err != nil {
 		return out, false
 	}
+	// This lock keeps a disk from being made on the device meanwhile (lockDevice), and is refused while one is made.
+	lock, err := os.Open(dev.Path)
+	if err != nil {
+		return out, false
+	}
+	defer func() { _ = lock.Close() }() // only read
+	if unix.Flock(int(lock.Fd()), unix.LOCK_SH|unix.LOCK_NB) != nil {
+		return out, false
+	}
 	// A device can be opened exclusively only if it is not in use, for example by a mount or a RAID. It is opened for
 	// reading only: udev examines a device again after it was open for writing.
 	f, err := os.OpenFile(dev.Path, os.O_RDONLY|unix.O_EXCL, 0)

@@ -1,6 +1,19 @@
 package device
 
-import "testing"
+import (
+	"testing"
+
+	"drystone.example/drystone/backend/model"
+)
+
+// A device that is too small or too large for a disk is refused before anything is written to it.
+func TestSizes(t *testing.T) {
+	for size, good := range map[model.Bytes]bool{200 << 20: false, 300 << 20: true, 256 << 40: true, 260 << 40: false} {
+		if _, err := layOut(size, 512); (err == nil) != good {
+			t.Errorf("a device of %d bytes: %v", size, err)
+		}
+	}
+}
 
 // A device is free until it is used, whether it holds data or not.
 func TestFree(t *testing.T) {

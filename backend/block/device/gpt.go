@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"unicode/utf16"
 
+	"drystone.example/drystone/backend/block/disk"
 	"drystone.example/drystone/backend/model"
 )
 
@@ -56,6 +57,9 @@ func layOut(size model.Bytes, sector int64) (plan, error) {
 	p.rawStart, p.rawEnd = p.mapEnd, total/mib*mib-mib
 	if p.rawEnd-p.rawStart < smallestRaw {
 		return plan{}, model.Errorf(model.Invalid, "a device of %d bytes is too small", size)
+	}
+	if most := int64(disk.MaxSize); p.rawEnd-p.rawStart > most {
+		return plan{}, model.Errorf(model.Invalid, "a device of %d bytes is too large; its disk could have at most %d", size, most)
 	}
 	return p, nil
 }

@@ -108,20 +108,25 @@ func BenchmarkWrite1M(b *testing.B) {
 
 func BenchmarkRead4K(b *testing.B) {
 	for _, depth := range []int{1, 16, 32} {
-		b.Run(fmt.Sprintf("depth=%d", depth), func(b *testing.B) {
-			s := &sender{d: openFile(b, 2<<30)}
-			s.fill(b)
-			pool := sync.Pool{New: func() any { return iobuf.Aligned(4096) }}
-			run(b, depth, func(chan error) error {
-				p, _ := pool.Get().([]byte)
-				defer pool.Put(p) //nolint:staticcheck // a slice header is cheap enough here
-				return s.d.Read(context.Background(), disk.Read{
-					Volume: 1, Generation: 1, Count: 1,
-					Block: layout.Block(rand.Uint64N(benchSize / 4096)),
-				}, p, make([]uint32, 1))
-			})
-		})
+		b.Run(fmt.Sprintf("depth=%d", depth), func(b *testing.B) { benchRead(b, depth, 1) })
 	}
+}
+
+func BenchmarkRead1M(b *testing.B) { benchRead(b, 4, 256) }
+
+func benchRead(b *testing.B, depth, blocks int) {
+	b.Helper()
+	s := &sender{d: openFile(b, 2<<30)}
+	s.fill(b)
+	pool := sync.Pool{New: func() any { return iobuf.Aligned(blocks * 4096) }}
+	run(b, depth, func(chan error) error {
+		p, _ := pool.Get().([]byte)
+		defer pool.Put(p) //nolint:staticcheck // a slice header is cheap enough here
+		return s.d.Read(b.Context(), disk.Read{
+			Volume: 1, Generation: 1, Count: blocks,
+			Block: layout.Block(rand.IntN(benchSize/4096/blocks) * blocks),
+		}, p, make([]uint32, blocks))
+	})
 }
 
 // run calls f b.N times, depth at a time, and reports the rate and the processor time.

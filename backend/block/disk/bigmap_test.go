@@ -2,6 +2,7 @@ package disk
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"flag"
 	"fmt"
@@ -31,6 +32,7 @@ var (
 	mapGiB    = flag.Int("map.gib", 4, "how full the disk of TestBigMap is, in GiB")
 	mapCount  = flag.Bool("map.count", true, "open it also with nothing kept of its space, which reads all of the map")
 	mapLeave  = flag.String("map.leave", "", "write to this disk and end with it open: for TestBigMap itself")
+	mapSplit  = flag.Bool("map.split", false, "all pages were written in part after a snapshot, so they share places with it")
 	mapWrites = flag.Int("map.writes", 2000, "how many writes its journal has to replay")
 )
 
@@ -43,6 +45,15 @@ const (
 // pagesPerColumn returns how many pages of each column the big map has.
 func pagesPerColumn() int { return *mapGiB << 30 / pageSize / bigVolumes / bigColumns }
 
+// bigPlaces returns how many places the big map names.
+func bigPlaces() int {
+	n := pagesPerColumn() * bigVolumes * bigColumns
+	if *mapSplit {
+		n *= 2
+	}
+	return n
+}
+
 // A disk with a large map opens without reading it, also when its journal has to be replayed, and
 // finds the same state as by reading it. With -map.gib=10240 the test is long: 10 TiB in pages of
 // 64 KiB, and it needs 17 GB. It prints the times and the memory of an open disk for
@@ -54,7 +65,7 @@ func TestBigMap(t *testing.T) {
 	}
 	path := filepath.Join(t.TempDir(), "d")
 	o := FormatOptions{
-		Cluster: bigCluster, Disk: 9, Size: model.Bytes(*mapGiB)<<30*9/8 + 2<<30, Sparse: true,
+		Cluster: bigCluster, Disk: 9, Size: model.Bytes(bigPlaces())*model.PageSize*9/8 + 2<<30, Sparse: true,
 	}
 	if _, err := Format(t.Context(), path, o); err != nil {
 		t.Fatal(err)
@@ -62,19 +73,19 @@ func TestBigMap(t *testing.T) {
 	begun := time.Now()
 	buildMap(t, path)
 	t.Logf("made a map of %d GiB in pages of %d KiB: %d versions, %d MB, in %.1f s", *mapGiB, pageSize>>10,
-		pagesPerColumn()*bigVolumes*bigColumns, dirSize(t, path+".map")>>20, time.Since(begun).Seconds())
+		bigPlaces(), dirSize(t, path+".map")>>20, time.Since(begun).Seconds())
 	if *mapCount {
 		openBig(t, path, "counted", true)
 	}
 	openBig(t, path, "loaded", false)
 
 	cmd := exec.Command(os.Args[0], "-test.run=^TestBigMap$", "-test.v",
-		"-map.gib="+strconv.Itoa(*mapGiB), "-map.writes="+strconv.Itoa(*mapWrites), "-map.leave="+path)
+		"-map.gib="+strconv.Itoa(*mapGiB), "-map.split="+strconv.FormatBool(*mapSplit), "-map.writes="+strconv.Itoa(*mapWrites), "-map.leave="+path)
 	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), "left a journal") {
 		t.Fatalf("the writer ended with %v:\n%s", err, out)
 	}
 	d := openBig(t, path, fmt.Sprintf("loaded, %d writes replayed", *mapWrites), false)
-	if want := uint64(pagesPerColumn() * bigVolumes * bigColumns); d.space.count() != want {
+	if want := uint64(bigPlaces()); d.space.count() != want {
 		t.Errorf("%d places are named, want %d", d.space.count(), want)
 	}
 }
@@ -133,21 +144,24 @@ func buildMap(t *testing.T, path string) {
 	next := uint32(0)
 	var tables []string
 	var key, value []byte
+	table := func(name string) *sstable.Writer {
+		tables = append(tables, filepath.Join(dir, name+".tmp"))
+		f, err := vfs.Default.Create(tables[len(tables)-1], vfs.WriteCategoryUnspecified)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return sstable.NewWriter(objstorageprovider.NewFileWritable(f), sstable.WriterOptions{
+			TableFormat: st.db.TableFormat(), BlockPropertyCollectors: []func() pebble.BlockPropertyCollector{newEpochCollector},
+		})
+	}
+	refs := table("refs")
 	for vol := range bigVolumes {
 		row := rowState{generation: 1, promises: 1}
 		if err := st.db.Set(rowKey(model.VolumeID(vol+1)), rowValue(row, &uncertain{}), pebble.NoSync); err != nil {
 			t.Fatal(err)
 		}
 		for column := range bigColumns {
-			name := filepath.Join(dir, fmt.Sprintf("big-%d-%d.tmp", vol, column))
-			f, err := vfs.Default.Create(name, vfs.WriteCategoryUnspecified)
-			if err != nil {
-				t.Fatal(err)
-			}
-			w := sstable.NewWriter(objstorageprovider.NewFileWritable(f),
-				sstable.WriterOptions{
-					TableFormat: st.db.TableFormat(), BlockPropertyCollectors: []func() pebble.BlockPropertyCollector{newEpochCollector},
-				})
+			w := table(fmt.Sprintf("big-%d-%d", vol, column))
 			for page := range n {
 				v := version{
 					mask: wholePage, place: place(next), stamp: model.Stamp{Generation: 1, Number: uint64(page + 1)},
@@ -161,12 +175,25 @@ func buildMap(t *testing.T, path string) {
 				if err := w.Set(key, value); err != nil {
 					t.Fatal(err)
 				}
+				if !*mapSplit {
+					continue
+				}
+				err := refs.Set(refsKey(v.place), binary.LittleEndian.AppendUint32([]byte{valueVersion}, 2))
+				v.build(place(next), 1)
+				next++
+				key = pageKeyOf(key, pageKey{model.VolumeID(vol + 1), uint32(column), uint32(page)}, 1)
+				value = appendVersion(value[:0], &v)
+				if err := errors.Join(err, w.Set(key, value)); err != nil {
+					t.Fatal(err)
+				}
 			}
 			if err := w.Close(); err != nil {
 				t.Fatal(err)
 			}
-			tables = append(tables, name)
 		}
+	}
+	if err := refs.Close(); err != nil {
+		t.Fatal(err)
 	}
 	if err := st.db.Ingest(context.Background(), tables); err != nil {
 		t.Fatal(err)
@@ -174,7 +201,7 @@ func buildMap(t *testing.T, path string) {
 	if *mapCount {
 		err = st.db.Delete(metaSpace, pebble.NoSync)
 	} else {
-		err = keepSpace(st, next, n)
+		err = keepSpace(st, next, int(next)/bigVolumes/bigColumns)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -247,6 +274,10 @@ func leaveJournal(t *testing.T, path string) {
 	buf := iobuf.Get(blockSize)
 	sums := []uint32{sumOf(buf.Bytes)}
 	last := make([]uint64, bigVolumes)
+	epoch := model.Epoch(0)
+	if *mapSplit {
+		epoch = 1
+	}
 	under := make(chan error, 64)
 	for i := range *mapWrites {
 		if i >= cap(under) {
@@ -259,7 +290,7 @@ func leaveJournal(t *testing.T, path string) {
 		page := rng.IntN(pagesPerColumn())
 		d.Apply(&Op{
 			Kind: Write, Volume: model.VolumeID(vol + 1), Column: uint32(rng.IntN(bigColumns)), Generation: 1,
-			Number: last[vol], Prev: last[vol] - 1, Block: layout.Block(page * model.BlocksPerPage), Count: 1,
+			Number: last[vol], Prev: last[vol] - 1, Epoch: epoch, Block: layout.Block(page * model.BlocksPerPage), Count: 1,
 			Sums: sums, Data: buf,
 		}, func(err error) { under <- err })
 	}

@@ -219,9 +219,11 @@ func (d *Disk) composeTask(b *batch, t *task) (outcome, error) {
 	switch {
 	case d.err != nil:
 		return applied, d.refusal()
-	case s.generation != op.Generation:
+	case s.generation > op.Generation:
 		return applied, model.Errorf(model.Fenced,
 			"volume %s is promised to generation %d, not %d", op.Volume, s.generation, op.Generation)
+	case s.generation < op.Generation:
+		return applied, ErrGap // the disk has lost its promise, and all that followed
 	case t.err != nil:
 		return applied, t.err
 	case op.Number <= s.last:
@@ -230,6 +232,7 @@ func (d *Disk) composeTask(b *batch, t *task) (outcome, error) {
 		return applied, ErrGap
 	}
 	t.row.heard = true
+	t.row.served = t.row.served || op.Watermark.Generation == op.Generation
 	if op.Settled > 0 {
 		t.row.uncertain.settleColumn(op.Column, model.Stamp{Generation: op.Generation, Number: op.Settled})
 	}
@@ -325,7 +328,7 @@ func (d *Disk) shareCount(b *batch, p place) uint32 {
 	if n, ok := b.refs[p]; ok {
 		return n
 	}
-	return d.refs[p]
+	return d.refs.of(p)
 }
 
 // lowerShareCount lowers the count of a shared place that a version no longer names. It must be called after the
@@ -412,7 +415,6 @@ func (d *Disk) installBatch(b *batch, buf *iobuf.Buffer, err error) {
 	for i := range b.answers {
 		d.letGo(b.answers[i].task)
 	}
-	d.answering = true
 	for _, t := range b.prepare { // all earlier ops of its row are visible now
 		d.tasks.Go(func() { d.prepareTask(t) })
 	}
@@ -440,12 +442,10 @@ func (d *Disk) giveBackParts(t *task) {
 	}
 }
 
-// finishBatch ends the tasks of a batch after their callbacks have returned.
+// finishBatch ends the tasks of a batch after their callbacks have returned, and begins others in their place.
 func (d *Disk) finishBatch(b *batch) {
 	now := time.Now()
 	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.answering = false
 	d.users -= len(b.controls)
 	for i := range b.answers {
 		t := b.answers[i].task
@@ -461,7 +461,10 @@ func (d *Disk) finishBatch(b *batch) {
 			delete(d.rows, t.row.vol)
 		}
 	}
+	writes := d.beginLater()
 	d.room.Broadcast()
+	d.mu.Unlock()
+	d.startAll(writes)
 }
 
 // installRecord applies a durable record to the map in memory. buf holds the data
@@ -479,12 +482,7 @@ func (d *Disk) installRecord(r *record, buf *iobuf.Buffer) {
 		row.state, row.known, row.dirty = rowState{}, false, true
 		row.uncertain = uncertain{}
 	case recRefs:
-		if r.refs > 1 {
-			d.refs[r.ver.place] = r.refs
-		} else {
-			delete(d.refs, r.ver.place)
-		}
-		d.dirtyRefs[r.ver.place] = struct{}{}
+		d.setShareCount(r.ver.place, r.refs)
 	case recSettled:
 		row := d.rowOf(r.vol)
 		row.dirty = true
@@ -538,7 +536,7 @@ func (d *Disk) installVersion(r *record, buf *iobuf.Buffer) {
 		case r.kind.shares(): // the pending blocks of the place are this version's too
 		case !was.names(p): // the place is new for this version, so its pending blocks are outdated
 			d.forgetPending(p, wholePage)
-		case d.refs[p] < 2: // in a shared place, other versions may need the other blocks
+		case d.refs.of(p) < 2: // in a shared place, other versions may need the other blocks
 			d.forgetPending(p, ^r.ver.within(p))
 		}
 		block := r.first
@@ -547,7 +545,11 @@ func (d *Disk) installVersion(r *record, buf *iobuf.Buffer) {
 			block++
 		}
 	}
-	d.rowOf(r.vol).touched(madeKey{r.column, r.page, r.ver.epoch}, r.op, r.ver.stamp)
+	row := d.rowOf(r.vol)
+	row.touched(madeKey{r.column, r.page, r.ver.epoch}, r.op, r.ver.stamp)
+	if r.page == SealPage {
+		row.uncertain.raise(r.column, r.ver.stamp)
+	}
 }
 
 func (d *Disk) installGone(r *record) {
@@ -570,7 +572,7 @@ func (d *Disk) installGone(r *record) {
 			d.dropped(r.pageKey, r.ver.epoch, l.pages[i])
 		}
 	}
-	row.touched(mk, r.op, r.op)
+	row.touched(mk, r.op, model.Stamp{}) // settles nothing, because a Remove may have been sent to this disk alone
 }
 
 // freePlaces gives back the places that the old version named and the new one does not. It reports
@@ -587,7 +589,7 @@ func (d *Disk) freePlaces(was, now *version) (left bool) {
 
 // freePlace frees a place that a version no longer names, unless another version names it.
 func (d *Disk) freePlace(p place) {
-	if d.refs[p] > 1 {
+	if d.refs.of(p) > 1 {
 		return // another version lies there too
 	}
 	d.forgetPending(p, wholePage)

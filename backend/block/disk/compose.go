@@ -104,7 +104,8 @@ func (d *Disk) takeReserved(t *task) place {
 // checkGrowth refuses a Write that would leave too few free places. It is called while few places are free. It compares
 // how many places are in use before and after the Write. Places that the Write needs only temporarily do not count.
 // checkGrowth also reserves the places that the Write still needs. A page with a place of its own needs none: its
-// change goes through the journal.
+// change goes through the journal. That stays true until the Write is complete: if it takes several batches, each one
+// begins with the rest of it (composeBatch), so no other op can share the page's place in between.
 func (d *Disk) checkGrowth(b *batch, t *task) error {
 	need, has := 0, t.reserved
 	for i := range t.parts {

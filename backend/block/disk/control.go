@@ -38,6 +38,7 @@ func (d *Disk) enqueue(c *control) <-chan error {
 // Prepare makes a promise for a volume durable: the disk refuses every other generation. It returns the versions that
 // are uncertain. A lower generation than the promised one is refused with model.Fenced. The same generation may be
 // promised repeatedly, to read a long answer in pieces. A repeated promise never lowers the number of the last message.
+// If p.After is set, the disk must have promised before. It refuses with ErrGap if it has lost that promise.
 func (d *Disk) Prepare(ctx context.Context, p Prepare) (Promise, error) {
 	if p.Generation == 0 || p.Volume == 0 {
 		return Promise{}, model.Errorf(model.Invalid, "a promise needs a volume and a generation")
@@ -62,8 +63,12 @@ func (d *Disk) Prepare(ctx context.Context, p Prepare) (Promise, error) {
 				p.Volume, s.generation, p.Generation)
 		case p.Generation == s.generation:
 			s.last = max(s.last, p.Last)
+			r.heard = r.heard || p.Last > 0 // a new row, for a disk without an active member
+		case p.After != nil:
+			return ErrGap
 		default:
 			s.generation, s.last = p.Generation, p.Last
+			r.heard = true
 		}
 		if p.Origin != nil && s.promises == 0 {
 			if err := d.noteOrigin(b, p.Volume, p.Origin); err != nil {
@@ -71,7 +76,6 @@ func (d *Disk) Prepare(ctx context.Context, p Prepare) (Promise, error) {
 			}
 		}
 		s.promises++
-		r.heard = true
 		b.setState(r, s)
 		return nil
 	})
@@ -84,19 +88,20 @@ func (d *Disk) Prepare(ctx context.Context, p Prepare) (Promise, error) {
 		default:
 		}
 	}
-	return d.promise(p.Volume, p.After)
+	return d.promise(ctx, p.Volume, p.After)
 }
 
 // promise returns the uncertain versions that follow after, or the first ones if after is nil. The versions do not
 // change between two pieces, because the disk refuses the previous holder by now, and the new holder sends no ops
 // before it has the whole answer.
-func (d *Disk) promise(vol model.VolumeID, after *ColumnVersion) (Promise, error) {
+func (d *Disk) promise(ctx context.Context, vol model.VolumeID, after *ColumnVersion) (Promise, error) {
 	d.mu.Lock()
 	r := d.rowOf(vol)
 	out := Promise{Watermark: r.state.watermark}
 	keys := r.uncertain.keys()
 	if after == nil {
 		out.Applied, out.Settled = r.uncertain.applied, r.uncertain.columns()
+		out.Crashed = d.crashed && !r.served
 	}
 	d.mu.Unlock()
 	if after != nil {
@@ -111,7 +116,7 @@ func (d *Disk) promise(vol model.VolumeID, after *ColumnVersion) (Promise, error
 	for _, k := range keys {
 		v := Version{Page: k.page, Epoch: k.epoch}
 		lk, i := leafOf(pageKey{vol, k.column, k.page})
-		l, err := d.pinLeaf(lk)
+		l, err := d.awaitLeaf(ctx, lk)
 		if err != nil {
 			return Promise{}, err
 		}
@@ -142,7 +147,7 @@ func (d *Disk) List(ctx context.Context, l List) (Listing, error) {
 	if to == 0 {
 		to = math.MaxUint32 + 1
 	}
-	return d.list(l, to)
+	return d.awaitList(ctx, l, to)
 }
 
 // MaxListing limits the number of versions in one answer.

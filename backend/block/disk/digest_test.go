@@ -51,7 +51,7 @@ func TestDigest(t *testing.T) {
 	if digest(b, 0, 64) == was || digest(b, 64, 128) != beside {
 		t.Error("only the digest of the changed pages should differ")
 	}
-	if _, err := a.Digest(t.Context(), disk.List{Volume: 1, Generation: 2, To: 10}); model.CodeOf(err) != model.Fenced {
-		t.Errorf("a digest for another generation: %v, want fenced", err)
+	if _, err := a.Digest(t.Context(), disk.List{Volume: 1, Generation: 2, To: 10}); model.CodeOf(err) != model.Unavailable {
+		t.Errorf("a digest for a generation without a promise: %v, want unavailable", err)
 	}
 }

@@ -95,6 +95,9 @@ type Disk struct {
 	release    func() error // may be nil
 	counters   counters
 	loaders    chan struct{}
+	lists      chan struct{} // limits the number of lists that are made at one time
+	areaReads  sync.Pool     // of *areaRead
+	givenUp    atomic.Int64  // bytes of reads that were given up and have not ended
 
 	failed chan struct{} // closed with the first failure
 	stop   chan struct{} // closed by Close
@@ -104,26 +107,24 @@ type Disk struct {
 	mu     sync.Mutex
 	work   sync.Cond // wakes commit: something is ready, there is room again, or the disk closes
 	chores sync.Cond // wakes runWriteback: it has work, or the disk closes
-	room   sync.Cond // wakes callers: an op has left the queue, or a checkpoint has ended
+	room   sync.Cond // wakes callers: an op or call has ended, or a checkpoint has
 
 	err     error
 	closing bool
 	users   int // calls and ops under way
 
-	queued      int
+	queued      int // tasks in the queues of all rows
 	queuedBytes int
-	// answering is true while commit runs callbacks. The queue gets room only after the callbacks have returned. So a
-	// callback that calls Apply must not wait for room. While answering is set, no other caller of Apply waits either.
-	answering bool
-	rows      map[model.VolumeID]*row
-	ready     []*row
-	control   []*control
+	rows        map[model.VolumeID]*row
+	turns       []*row // rows with tasks that cannot begin yet, in the order of their turns
+	ready       []*row
+	control     []*control
 
 	pages     *pageMap
 	space     *space // nil during replay, unless a checkpoint has left a valid one
 	overlay   *overlay
 	journal   *journal
-	refs      map[place]uint32
+	refs      placeCounts
 	dirtyRefs map[place]struct{}
 	origins   origins
 	families  families
@@ -131,16 +132,20 @@ type Disk struct {
 	// dirtyCounts are the columns with other counts than in the store.
 	dirtyCounts map[columnKey]struct{}
 	counted     bool // Open counted the used places, because the store had no valid count
+	crashed     bool // it was not closed before it was opened
 
 	damaged                  map[damageKey]damage
 	dirtyDamage              map[damageKey]struct{}
 	checksumErrors, repaired uint64
 	scrub                    scrub
 
-	format  uint32               // version of the superblock as of the next checkpoint
-	splits  bool                 // versions may lie in two places; both copies of the superblock say so
-	merges  map[pageKey]struct{} // pages that wait to be merged
-	merging chan struct{}        // of capacity 1: wakes mergeAll
+	format uint32 // version of the superblock as of the next checkpoint
+	splits bool   // versions may lie in two places; both copies of the superblock say so
+
+	merges     map[pageKey]struct{} // pages that wait to be merged
+	mergesMost int                  // limit of merges
+	unqueued   map[columnKey]uint32 // columns with more such pages, and the first of them
+	merging    chan struct{}        // of capacity 1: wakes mergeAll
 
 	wanted bool // a checkpoint is due
 	dirty  bool // there is something to checkpoint
@@ -269,23 +274,7 @@ func (d *Disk) rowOf(vol model.VolumeID) *row {
 }
 
 // pinLeaf returns a leaf, and loads it if it is not in memory. The leaf stays in memory until it is unpinned.
-func (d *Disk) pinLeaf(k leafKey) (*leaf, error) {
-	var got *leaf
-	var failed error
-	done := make(chan struct{})
-	d.mu.Lock()
-	d.withLeaf(k, func(l *leaf, err error) {
-		if got, failed = l, err; err != nil {
-			d.fail(err)
-		} else {
-			l.pins++
-		}
-		close(done)
-	})
-	d.mu.Unlock()
-	<-done
-	return got, failed
-}
+func (d *Disk) pinLeaf(k leafKey) (*leaf, error) { return d.awaitLeaf(toTheEnd, k) }
 
 func (d *Disk) unpinLeaves(leaves []*leaf) {
 	d.mu.Lock()

@@ -163,15 +163,18 @@ func tryHistory(t *testing.T, words []string, subsets []int) (cuts int) {
 	merged(t, d) // wait for the merges that follow
 	drive.SetFlight(nil)
 	drive.SetFault(nil)
-	for i := range check {
-		check[i].verify(t)
+	mu.Lock() // a request of pebble may still be under way
+	moments := check
+	mu.Unlock()
+	for i := range moments {
+		moments[i].verify(t)
 	}
-	if n := len(check); n > 0 { // all ops are acknowledged by now
-		m := moment{drive: drive.Clone(uint64(n), 0), before: w, at: check[n-1].at + ", answered"}
+	if n := len(moments); n > 0 { // all ops are acknowledged by now
+		m := moment{drive: drive.Clone(uint64(n), 0), before: w, at: moments[n-1].at + ", answered"}
 		m.verify(t)
 	}
 	if err := d.Close(); err != nil {
 		t.Fatalf("%v: close: %v", words, err)
 	}
-	return len(check) + 1
+	return len(moments) + 1
 }

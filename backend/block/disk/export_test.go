@@ -52,7 +52,7 @@ func (d *Disk) Share(ctx context.Context, from, to model.VolumeID, column, page 
 }
 
 // Split is AllowSplit without a context.
-func (d *Disk) Split() error { return d.allowSplit() }
+func (d *Disk) Split() error { return d.AllowSplit(context.Background()) }
 
 // Splits returns the number of versions in memory that lie in two places, and the number of those
 // that share neither place. The latter are about to be merged.
@@ -66,13 +66,20 @@ func (d *Disk) Splits() (all, lone int) {
 					continue
 				}
 				all++
-				if d.refs[v.base] < 2 && d.refs[v.place] < 2 {
+				if d.isLone(v) {
 					lone++
 				}
 			}
 		}
 	}
 	return all, lone
+}
+
+// QueueMerges limits how many pages are queued to be merged.
+func (d *Disk) QueueMerges(most int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.mergesMost = most
 }
 
 // Format returns the version of the disk's superblock.
@@ -163,6 +170,13 @@ func (d *Disk) FreeBehindItsBack(p uint32) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.space.clear(place(p))
+}
+
+// TakeFrom makes the disk take its next free place at or after p.
+func (d *Disk) TakeFrom(p uint32) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.space.next = p
 }
 
 // Heard makes the disk treat every volume as if its holder had continued since the disk was opened,

@@ -249,6 +249,47 @@ func TestDamageIsFoundAndRepaired(t *testing.T) {
 	})
 }
 
+// The device is gone: none of its blocks can be read. This proves nothing about the data, so the disk fails and reports no
+// damage. Otherwise a holder would give up the only copy of the data.
+func TestDeviceIsGone(t *testing.T) {
+	buf := make([]byte, model.PageSize)
+	for name, read := range map[string]func(*testing.T, *disk.Disk) error{
+		"Read": func(_ *testing.T, d *disk.Disk) error {
+			_, err := readAll(d, 16)
+			return err
+		},
+		"ReadVersion": func(_ *testing.T, d *disk.Disk) error {
+			_, err := d.ReadVersion(context.Background(), 1, 1, 0, 0, 0, buf)
+			return err
+		},
+		"Scrub": func(t *testing.T, d *disk.Disk) error {
+			t.Helper()
+			return d.Scrub(context.Background(), func(_ context.Context, at disk.ScrubPoint) {
+				t.Errorf("the scrub reports damage at %v", at)
+			})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			v := newDrive(t, 32<<20)
+			d := openDrive(t, v)
+			must(t, apply(d, writeOp(1, 1, 0, 0, 16, 1)))
+			v.SetFault(func(*disktest.Request) error { return unix.EIO })
+			if err := read(t, d); model.CodeOf(err) != model.Unavailable {
+				t.Errorf("got %v, want unavailable", err)
+			}
+			if !errors.Is(d.Err(), unix.EIO) {
+				t.Errorf("the disk has failed with %v, want %v", d.Err(), unix.EIO)
+			}
+			if _, n := d.Damage(1); n != 0 {
+				t.Errorf("%d versions are listed as damaged", n)
+			}
+			if err := d.Close(); err == nil {
+				t.Error("a failed disk was closed without an error")
+			}
+		})
+	}
+}
+
 // repairs checks that n damaged blocks of page 0 are counted, and copies a good version over the
 // page.
 func repairs(t *testing.T, d *disk.Disk, n uint64) {

@@ -113,7 +113,7 @@ func TestOpenRefuses(t *testing.T) {
 	open := func(path string, c model.ClusterID) error {
 		ctx, cancel := context.WithTimeout(ctx, time.Second) // of waiting for a disk in use
 		defer cancel()
-		d, err := heard(disk.Open(ctx, path, disk.Options{Cluster: c}))
+		d, err := heard(disk.Open(ctx, path, disk.Options{Cluster: c})) //nolint:contextcheck // heard waits to the end
 		if err == nil {
 			return d.Close()
 		}

@@ -20,6 +20,9 @@ const (
 	minPages     = 64
 )
 
+// MaxSize is the size of the largest disk. Its places have numbers below noPlace.
+const MaxSize = model.Bytes(256 << 40)
+
 // The two copies of the superblock.
 var superOffsets = [2]int64{0, 64 << 10}
 
@@ -69,8 +72,8 @@ func geometry(size, journal model.Bytes) (superblock, error) {
 			"a journal of %d bytes is too small; it needs at least %d", journal, minJournal)
 	case pages < minPages:
 		return superblock{}, model.Errorf(model.Invalid, "a disk of %d bytes is too small", size)
-	case pages >= model.Bytes(noPlace):
-		return superblock{}, model.Errorf(model.Invalid, "a disk of %d bytes is too large", size)
+	case size > MaxSize:
+		return superblock{}, model.Errorf(model.Invalid, "a disk of %d bytes is too large; the maximum is %d", size, MaxSize)
 	}
 	return superblock{version: superVersion, size: size, journal: journal, pages: uint32(pages)}, nil
 }

@@ -4,8 +4,13 @@ import (
 	"bytes"
 	"context"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"drystone.example/drystone/backend/base/uring"
 	"drystone.example/drystone/backend/block/disk"
+	"drystone.example/drystone/backend/block/disk/disktest"
+	"drystone.example/drystone/backend/block/layout"
 	"drystone.example/drystone/backend/model"
 )
 
@@ -190,4 +195,51 @@ func TestGrowthOfAClone(t *testing.T) {
 		t.Errorf("the disk is %.1f %% full", full)
 	}
 	must(t, b.equals(b.d, 2, 1, 4, 2))
+}
+
+// A Write that takes several batches on a full disk is not refused half way: meanwhile, no Copy to a relative shares the
+// places that the rest of the Write needs.
+func TestLongWriteOnAFullDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const pages = 120 // 1920 blocks; a batch has up to 256
+		b, v := newFamily(t, 20<<20, 2)
+		defer func() { closed(t, b.d) }()
+		must(t, b.promise(11, 0, 0))
+		for page := range pages {
+			must(t, b.send(1, writeOp(0, 0, 0, page*16, 16, uint64(page))))
+		}
+		fillUp(t, b, 11)
+		v.SetFault(func(r *disktest.Request) error {
+			if r.Kind == uring.Write && !r.Map && r.Off < v.Data() { // each batch leaves time for a Copy
+				r.Delay = 5 * time.Millisecond
+			}
+			return nil
+		})
+		done, copies := make(chan error, 1), make(chan error, pages)
+		b.start(1, writeOp(0, 0, 0, 0, pages*16, 1000), done)
+		for i := range uint64(pages) { // the last pages first, because the Write has yet to reach them
+			op := copied(uint32(pages-1-i), 0, 0xffff, pages-1-i)
+			op.Volume, op.Generation, op.Number, op.Prev = 2, 1, i+1, i
+			b.d.Apply(op, func(err error) { copies <- err })
+		}
+		must(t, <-done)
+		for range pages {
+			if err := <-copies; err == nil {
+				t.Error("a Copy to the relative found a place")
+			}
+		}
+		must(t, b.equals(b.d, 1, 1, pages, 1), b.d.CheckSpace())
+	})
+}
+
+// fillUp writes to a volume until no place is free. Discards also get the places that are kept for repair.
+func fillUp(t *testing.T, b *bench, vol model.VolumeID) {
+	t.Helper()
+	for page := uint32(0); b.send(vol, copied(page, 0, 0xffff, 7)) == nil; page++ {
+	}
+	for page := layout.Block(0); b.send(vol, &disk.Op{Kind: disk.Discard, Epoch: 1, Block: page * 16, Count: 3}) == nil; page++ {
+	}
+	if u := b.d.Usage(); u.Used != u.Size {
+		t.Fatalf("%d of %d bytes are used", u.Used, u.Size)
+	}
 }

@@ -25,7 +25,9 @@ func (d *Disk) runWriteback() {
 			if failed != nil {
 				d.log.Error("disk failed",
 					slog.String("disk", d.super.disk.String()), slog.Any("err", failed))
+				return
 			}
+			d.noteClosed()
 			return
 		}
 		checkpoint := d.wanted || d.lastChance()
@@ -277,7 +279,7 @@ func (d *Disk) putRows(b *pebble.Batch) error {
 	}
 	for p := range d.dirtyRefs {
 		var err error
-		if n := d.refs[p]; n > 1 {
+		if n := d.refs.of(p); n > 1 {
 			err = b.Set(refsKey(p), binary.LittleEndian.AppendUint32([]byte{valueVersion}, n), nil)
 		} else {
 			err = b.Delete(refsKey(p), nil)

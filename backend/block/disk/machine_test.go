@@ -301,7 +301,7 @@ func (m *machine) Prepare(t *rapid.T) {
 	if !same(err, refused) {
 		t.Fatalf("%+v: %v, want %v", p, err, refused)
 	}
-	got.Settled = nil // TestTail checks it
+	got.Settled, got.Crashed = nil, false // TestTail checks them
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Fatalf("%+v (-want +got):\n%s", p, diff)
 	}

@@ -179,7 +179,7 @@ func (d *Disk) sameBytes(op *Op, k pageKey, v version) bool {
 	buf := iobuf.Get(pageSize)
 	defer buf.Release()
 	one := []pageRead{{key: k, epoch: v.epoch, exact: true, n: model.BlocksPerPage, dst: buf.Bytes}}
-	if err := d.readPages(one, 0, 0); err != nil {
+	if err := d.readOwn(one); err != nil {
 		return false
 	}
 	return one[0].found && one[0].ver == v && one[0].bad == 0 && bytes.Equal(buf.Bytes, op.wholeVersion())

@@ -85,8 +85,10 @@ func (v *volume) visible(column, page uint32, e model.Epoch) (disk.Version, bool
 func (w *world) judge(op *disk.Op) (want error, apply bool) {
 	v := w.volume(op.Volume)
 	switch {
-	case op.Generation != v.gen:
+	case op.Generation < v.gen:
 		return model.Errorf(model.Fenced, "fenced"), false
+	case op.Generation > v.gen:
+		return disk.ErrGap, false
 	case op.Number <= v.last:
 		return nil, false
 	case op.Prev != v.last:
@@ -231,7 +233,11 @@ func (w *world) readEquals(d *disk.Disk, r disk.Read) error {
 	dst, sums := make([]byte, r.Count*4096), make([]uint32, r.Count)
 	err := d.Read(context.Background(), r, dst, sums)
 	if r.Generation != v.gen || v.gen == 0 {
-		if model.CodeOf(err) != model.Fenced {
+		want := model.Fenced
+		if r.Generation > v.gen {
+			want = model.Unavailable
+		}
+		if model.CodeOf(err) != want {
 			return fmt.Errorf("read by generation %d, promised is %d: %w", r.Generation, v.gen, err)
 		}
 		return nil

@@ -1,6 +1,8 @@
 package disk
 
 import (
+	"math"
+
 	"drystone.example/drystone/backend/base/iobuf"
 	"drystone.example/drystone/backend/block/layout"
 	"drystone.example/drystone/backend/model"
@@ -95,12 +97,15 @@ type Prepare struct {
 	Generation model.Generation
 	Last       uint64 // the row begins after it; it never lowers the disk's last number in this generation
 	// After asks for the next piece of a long answer. It is the last version of the previous piece. Nil: the answer
-	// begins with the first version.
+	// begins with the first version. AfterAll only repeats the promise.
 	After *ColumnVersion
 	// Origin is the origin of a clone; nil for any other volume. The disk uses it only in its first promise for the
 	// volume. If the disk never promised the origin's volume, it refuses with model.Conflict.
 	Origin *Origin
 }
+
+// AfterAll follows every version.
+var AfterAll = &ColumnVersion{Column: math.MaxUint32, Version: Version{Page: math.MaxUint32, Epoch: math.MaxUint32}}
 
 // An Origin names the volume whose content a clone begins with. Each of Columns begins with the versions of the same
 // column of Volume that are visible in Epoch, in the same places. After the promise, the clone keeps these versions,
@@ -124,10 +129,13 @@ type Promise struct {
 	// Applied and Settled show whether the disk has lost the end of its journal. They come with the
 	// first piece.
 	//
-	// Applied is the last message that the disk applied from the last holder that served, as far as the disk knows. The
-	// disk has every message that it was sent up to this one. It may lack all later ones. Nil: the disk's node is too
-	// old to report it.
+	// Applied is the last message of an earlier holder that shows what the disk has (tail.go). The disk has every
+	// message that it was sent up to this one. It may lack all later ones. Nil: the disk's node is too old to report
+	// it.
 	Applied *model.Stamp
+	// Crashed says that the disk was opened after a crash, and that no holder has served the volume with it since. So it
+	// may lack data that it had confirmed, although it cannot know.
+	Crashed bool
 	// Settled has, for each column, the newest stamp that is not uncertain any more. If Applied is
 	// below the Settled of another active member, this disk has lost messages that it had
 	// acknowledged.

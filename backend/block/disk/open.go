@@ -341,15 +341,17 @@ func newDisk(m Medium, o Options) (*Disk, error) {
 		super: s, area: m.Area, log: o.Logger, pagesStart: s.pagesStart(), release: o.Release,
 		opening: s.opening, opened: s.opening,
 		loaders: make(chan struct{}, loadersMax),
+		lists:   make(chan struct{}, listsMost),
 		failed:  make(chan struct{}), stop: make(chan struct{}),
 		rows:  make(map[model.VolumeID]*row),
 		pages: newPageMap(int(o.MapMemory)), overlay: newOverlay(), journal: newJournal(&s),
-		refs: make(map[place]uint32), dirtyRefs: make(map[place]struct{}),
+		refs: newPlaceCounts(), dirtyRefs: make(map[place]struct{}),
 		origins: newOrigins(), heirs: make(chan struct{}, 1),
 		damaged: make(map[damageKey]damage), dirtyDamage: make(map[damageKey]struct{}),
 		dirtyCounts: make(map[columnKey]struct{}),
 		format:      s.version, // the other copy may have a lower one, so the next checkpoint sets splits
-		merges:      make(map[pageKey]struct{}), merging: make(chan struct{}, 1),
+		merges:      make(map[pageKey]struct{}), mergesMost: mergesMost, unqueued: make(map[columnKey]uint32),
+		merging: make(chan struct{}, 1),
 	}
 	d.work.L, d.chores.L, d.room.L = &d.mu, &d.mu, &d.mu
 	if _, err := m.FS.Stat(m.Dir); err != nil {
@@ -409,6 +411,11 @@ func (d *Disk) recover(ctx context.Context) error {
 		return err
 	}
 	d.replaying = nil
+	closed, err := d.takeClosed()
+	if err != nil {
+		return err
+	}
+	d.crashed = !closed
 	release()
 	if !loaded {
 		if err := d.rebuildSpace(); err != nil {
@@ -481,7 +488,7 @@ func (d *Disk) loadRows() error {
 		if len(key) != 5 || len(value) != 5 || value[0] != valueVersion {
 			return false, errBadMap
 		}
-		d.refs[place(binary.BigEndian.Uint32(key[1:]))] = binary.LittleEndian.Uint32(value[1:])
+		d.refs.set(place(binary.BigEndian.Uint32(key[1:])), binary.LittleEndian.Uint32(value[1:]))
 		return true, nil
 	})
 }
@@ -494,18 +501,18 @@ func (d *Disk) loadRows() error {
 // count, it would never be free again, and never be written in place.
 func (d *Disk) rebuildSpace() error {
 	s := newSpace(d.super.pages)
-	claimed := make(map[place]uint32)
+	next := newPlaceCounts() // of each shared place, the number of the next version that names it
 	count := func(k pageKey, v *version) error {
 		d.rowOf(k.vol).count(k.column, 1, v.occupies())
 		for _, p := range v.places() {
-			switch {
+			switch n := next.of(p); {
 			case p == noPlace:
-			case claimed[p] > 0 && claimed[p] < d.refs[p]:
-				claimed[p]++
+			case n > 0 && n <= d.refs.of(p):
+				next.set(p, n+1)
 			case !s.set(p):
 				return model.Errorf(model.Corrupt, "two versions claim place %d", p)
-			case d.refs[p] > 1:
-				claimed[p] = 1
+			case d.refs.of(p) > 1:
+				next.set(p, 2)
 			}
 		}
 		return nil
@@ -541,10 +548,10 @@ func (d *Disk) rebuildSpace() error {
 			}
 		}
 	}
-	for p, n := range d.refs {
-		if claimed[p] != n {
+	for p, n := range d.refs.all() {
+		if lie := max(next.of(p), 1) - 1; lie != n {
 			return model.Errorf(model.Corrupt, "place %d is counted with %d versions, but %d versions lie there",
-				p, n, claimed[p])
+				p, n, lie)
 		}
 	}
 	d.space = s

@@ -26,7 +26,9 @@ func (d *Disk) SetOpening(ctx context.Context, o Opening) error {
 	d.opening, d.wanted = o, true
 	d.chores.Signal()
 	for d.err == nil && (d.opened.Node != o.Node || d.opened.Claimed != o.Claimed) {
-		d.room.Wait()
+		if err := d.awaitCheckpoint(ctx); err != nil {
+			return err
+		}
 	}
 	return d.refusal()
 }

@@ -268,7 +268,7 @@ func (d *Disk) needsMove(t *task, p *part) (version, bool) {
 	case t.op.Kind == Discard && (source.epoch == t.op.Epoch || source.mask&^p.mask() == 0 ||
 		source.mask&p.mask() == 0):
 		return version{}, false
-	case source.epoch == t.op.Epoch && d.refs[source.place] < 2, d.makesSplit(t, p, source):
+	case source.epoch == t.op.Epoch && d.refs.of(source.place) < 2, d.makesSplit(t, p, source):
 		return version{}, false
 	}
 	return *source, !p.moved || p.from != *source

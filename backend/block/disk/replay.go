@@ -177,9 +177,11 @@ func (d *Disk) moveBlocks(ms []movement) error {
 	defer buf.Release()
 	runs := make([]diskRun, 0, len(ms))
 	for i, m := range ms {
-		runs = appendRun(runs, m.at, buf.Bytes[i*blockSize:][:blockSize])
+		runs = appendRun(runs, diskRun{off: m.at, buf: buf.Bytes[i*blockSize:][:blockSize]})
 	}
-	d.readRuns(runs)
+	if err := d.readRuns(toTheEnd, runs); err != nil {
+		return err
+	}
 	done := make(chan error, len(ms))
 	under := 0
 	for i, m := range ms {

@@ -15,11 +15,13 @@ type row struct {
 	state rowState // the durable state
 
 	queue   []*task // in the order of Apply
+	later   []*task // those after queue, which cannot begin yet
 	ready   bool    // on Disk.ready, because the first op may be applied
 	blocked bool    // the first op is being prepared
 	dirty   bool    // differs from the store
 	known   bool    // the volume has been promised
-	heard   bool    // since Open, the volume was promised or the holder continued the row without a gap
+	heard   bool    // since Open, a new holder got a promise, or the present one continued the row without a gap
+	served  bool    // since Open, a holder has served the volume with this disk
 
 	match     model.VolumeID // the volume that a Copy matched last
 	columns   map[uint32]holding
@@ -82,8 +84,10 @@ func (r *row) follow(s rowState) {
 // disk has found that its row has no gap.
 func (d *Disk) readable(vol model.VolumeID, gen model.Generation) error {
 	switch r := d.rows[vol]; {
-	case gen == 0 || r == nil || r.state.generation != gen:
+	case gen == 0 || r != nil && r.state.generation > gen:
 		return model.Errorf(model.Fenced, "volume %s is not promised to generation %d", vol, gen)
+	case r == nil || r.state.generation < gen:
+		return model.Errorf(model.Unavailable, "disk %s has no promise to generation %d of volume %s, or has lost it", d.super.disk, gen, vol)
 	case !r.heard:
 		return model.Errorf(model.Unavailable, "disk %s was reopened and has had no message for volume %s since", d.super.disk, vol)
 	}
@@ -92,13 +96,14 @@ func (d *Disk) readable(vol model.VolumeID, gen model.Generation) error {
 
 // idle reports whether a row has no state and no work, so that it may be forgotten.
 func (r *row) idle() bool {
-	return !r.known && len(r.queue) == 0 && len(r.columns) == 0 && !r.dirty
+	return !r.known && len(r.queue)+len(r.later) == 0 && len(r.columns) == 0 && !r.dirty
 }
 
 // uncertain has the versions that ops above the watermark made. made has the op that touched each
 // of them last. fifo has the ops in order of arrival, so that a new watermark can remove the oldest.
 type uncertain struct {
 	made map[madeKey]model.Stamp
+	gone map[madeKey]struct{} // those in made that were removed
 	fifo []uncertainOp
 	head int // fifo begins here
 
@@ -129,23 +134,32 @@ func (u *uncertain) add(o uncertainOp) {
 		u.made = make(map[madeKey]model.Stamp)
 	}
 	u.made[o.madeKey], u.sorted = o.op, nil
+	if o.stamp.IsZero() {
+		if u.gone == nil {
+			u.gone = make(map[madeKey]struct{})
+		}
+		u.gone[o.madeKey] = struct{}{}
+	} else {
+		delete(u.gone, o.madeKey)
+	}
 	if n := len(u.fifo) - u.head; n > 64 && n > 2*min(u.kept, len(u.made)) {
 		u.sweep()
 	}
 	u.fifo = append(u.fifo, o)
 }
 
-// sweep removes settled ops, and ops on versions that a later op touched.
+// sweep removes settled ops, and ops on versions that a later op replaced. An op on a version that was removed later
+// stays until it is settled, because nothing else shows then that there was a write.
 func (u *uncertain) sweep() {
 	u.compact()
 	u.fifo = slices.DeleteFunc(u.fifo, func(o uncertainOp) bool {
 		if u.made[o.madeKey] != o.op {
-			return true
+			return !u.isGone(o.madeKey)
 		}
 		over := !o.op.After(u.settled[o.column])
 		if over {
 			u.raise(o.column, o.stamp)
-			delete(u.made, o.madeKey)
+			u.forget(o.madeKey)
 		}
 		return over
 	})
@@ -160,13 +174,27 @@ func (u *uncertain) settleColumn(column uint32, upTo model.Stamp) {
 	u.settled[column], u.sorted = upTo, nil
 }
 
-// settle forgets the ops at or below the watermark.
+func (u *uncertain) isGone(k madeKey) bool {
+	_, gone := u.gone[k]
+	return gone
+}
+
+func (u *uncertain) forget(k madeKey) {
+	delete(u.made, k)
+	delete(u.gone, k)
+}
+
+// settle forgets the ops at or below the watermark. It does not count an op as settled if a later op has replaced its
+// version: that version is uncertain, and a disk without room may have neither of them.
 func (u *uncertain) settle(watermark model.Stamp) {
 	for u.head < len(u.fifo) && !u.fifo[u.head].op.After(watermark) {
 		o := u.fifo[u.head]
-		u.raise(o.column, o.stamp)
-		if u.made[o.madeKey] == o.op {
-			delete(u.made, o.madeKey)
+		last := u.made[o.madeKey] == o.op
+		if last || u.isGone(o.madeKey) {
+			u.raise(o.column, o.stamp)
+		}
+		if last {
+			u.forget(o.madeKey)
 			u.sorted = nil
 		}
 		u.head++
@@ -195,6 +223,7 @@ func (u *uncertain) load(ops []uncertainOp) {
 // drop forgets the uncertain versions of a column.
 func (u *uncertain) drop(column uint32) {
 	maps.DeleteFunc(u.made, func(k madeKey, _ model.Stamp) bool { return k.column == column })
+	maps.DeleteFunc(u.gone, func(k madeKey, _ struct{}) bool { return k.column == column })
 	delete(u.newest, column)
 	u.sorted = nil
 }

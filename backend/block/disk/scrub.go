@@ -43,9 +43,17 @@ type scrub struct {
 	next  ScrubPoint // where the present pass continues
 	ended time.Time  // when the last complete pass ended
 
-	// good has a bit for each shared place that this pass has read without damage since the disk
-	// was opened. The other versions that share the place need not be read.
+	// good has a bit for each shared place that this pass has read without damage since the disk was opened. The other
+	// versions that share the place need not be read. The data of a place changes only while the place is not shared, so
+	// forget is called when the last but one version leaves it.
 	good []uint64
+}
+
+// forget notes that the data of a place may change.
+func (s *scrub) forget(p place) {
+	if s.good != nil {
+		s.good[p/64] &^= 1 << (p % 64)
+	}
 }
 
 // Scrub reads all versions on the disk, of all epochs and volumes, and compares the data with its
@@ -213,7 +221,7 @@ func (d *Disk) verify(ctx context.Context, at ScrubPoint, e model.Epoch) (bad, k
 		key: pageKey{at.Volume, at.Column, at.Page}, epoch: e, exact: true,
 		n: model.BlocksPerPage, dst: b.Bytes,
 	}}
-	if err := d.readPages(one, 0, 0); err != nil {
+	if err := d.readOwn(one); err != nil {
 		if d.Err() == nil && model.CodeOf(err) == model.Unavailable {
 			return false, false, nil // the page was replaced during each read, so its data is new
 		}
@@ -221,7 +229,7 @@ func (d *Disk) verify(ctx context.Context, at ScrubPoint, e model.Epoch) (bad, k
 	}
 	if one[0].found && one[0].bad == 0 {
 		d.noteWhole(&one[0])
-		d.noteGood(&one[0].ver)
+		d.noteGood(&one[0])
 		d.mu.Lock()
 		d.mayMerge(one[0].key, []version{one[0].ver})
 		d.mu.Unlock()
@@ -245,15 +253,16 @@ func (d *Disk) knownGood(k pageKey, e model.Epoch) (bool, error) {
 		return false, nil // a damaged version is read again, because it may be good now
 	}
 	p := l.pages[i][at].place
-	return p != noPlace && !l.pages[i][at].split() && d.refs[p] > 1 && d.scrub.good != nil && d.scrub.good[p/64]>>(p%64)&1 != 0, nil
+	return p != noPlace && !l.pages[i][at].split() && d.refs.of(p) > 1 && d.scrub.good != nil && d.scrub.good[p/64]>>(p%64)&1 != 0, nil
 }
 
 // noteGood notes that the shared place of a version is good. A version without all blocks proves
 // nothing about the other blocks there.
-func (d *Disk) noteGood(v *version) {
+func (d *Disk) noteGood(p *pageRead) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if v.mask != wholePage || v.split() || d.refs[v.place] < 2 {
+	v := &p.ver
+	if v.mask != wholePage || v.split() || d.refs.of(v.place) < 2 || !d.stillMaps(p) {
 		return
 	}
 	if d.scrub.good == nil {

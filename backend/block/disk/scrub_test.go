@@ -217,3 +217,33 @@ func TestScrubBesideWrites(t *testing.T) {
 		t.Errorf("%d checksum errors", u.ChecksumErrors)
 	}
 }
+
+// During a pass, a shared place may be freed, used for other data and shared again. The pass reads it again then.
+func TestScrubOfAPlaceUsedAgain(t *testing.T) {
+	v := newDrive(t, 32<<20)
+	b := &bench{newWorld(), openDrive(t, v)}
+	defer closed(t, b.d)
+	for vol := range model.VolumeID(4) {
+		must(t, b.promise(vol+1, 0, 0))
+	}
+	must(t, b.send(1, writeOp(0, 0, 0, 0, 16, 1)), b.d.Share(t.Context(), 1, 2, 0, 0, 0), b.send(1, writeOp(0, 0, 0, 16, 16, 2)),
+		b.send(3, writeOp(0, 0, 0, 16, 16, 3)), b.send(4, writeOp(0, 0, 0, 16, 16, 4)))
+	if v.RotWithin(rawArea+65536, rawArea+2*65536, 1) != 1 {
+		t.Fatal("there is no block to damage")
+	}
+	var found []model.VolumeID
+	err := b.d.Scrub(t.Context(), func(ctx context.Context, at disk.ScrubPoint) {
+		if found = append(found, at.Volume); at.Volume != 1 {
+			return
+		}
+		must(t, b.send(1, &disk.Op{Kind: disk.Remove}), b.send(2, &disk.Op{Kind: disk.Remove}))
+		b.d.TakeFrom(0)
+		must(t, b.send(3, writeOp(0, 0, 0, 0, 16, 3)), b.d.Share(ctx, 3, 4, 0, 0, 0))
+		if v.RotWithin(rawArea, rawArea+65536, 1) != 1 {
+			t.Fatal("the first place was not used again")
+		}
+	})
+	if want := []model.VolumeID{1, 3, 4}; err != nil || !slices.Equal(found, want) {
+		t.Errorf("damage was found in volumes %v, want %v; %v", found, want, err)
+	}
+}

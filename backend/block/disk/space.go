@@ -51,9 +51,10 @@ const (
 )
 
 func newSpace(pages uint32) *space {
-	chunks := (pages + chunkPlaces - 1) / chunkPlaces
+	words := (uint64(pages) + 63) / 64 // the largest disks have nearly 2^32 pages
+	chunks := (words + chunkWords - 1) / chunkWords
 	s := &space{
-		used: make([]uint64, (pages+63)/64), room: make([]uint16, chunks), pages: pages, free: int(pages),
+		used: make([]uint64, words), room: make([]uint16, chunks), pages: pages, free: int(pages),
 		keep: int(min(pages/16, 64)),
 		pins: make(map[place]int), leaving: make(map[place]struct{}), fresh: make(map[place]struct{}),
 		dirty: make(map[uint32]struct{}),

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,6 +15,43 @@ import (
 	"drystone.example/drystone/backend/block/layout"
 	"drystone.example/drystone/backend/model"
 )
+
+// The largest disk works up to its last place, also after a power cut. A larger one is refused.
+func TestLargestDisk(t *testing.T) {
+	if _, err := disktest.New(1, disk.MaxSize+1<<20).Format(t.Context(), cluster); model.CodeOf(err) != model.Invalid {
+		t.Errorf("a disk above the maximum: %v", err)
+	}
+	v := newDrive(t, disk.MaxSize)
+	b := &bench{newWorld(), openDrive(t, v)}
+	must(t, b.promise(1, 0, 0), b.send(1, writeOp(0, 0, 0, 0, 16, 1)))
+	places := uint32(b.d.Usage().Size / model.PageSize)
+	b.d.TakeFrom(places - 2)
+	var last atomic.Int64
+	v.SetFault(func(r *disktest.Request) error {
+		if r.Kind == uring.Write && !r.Map {
+			last.Store(max(last.Load(), r.Off+int64(r.Len)))
+		}
+		return nil
+	})
+	must(t, b.send(1, writeOp(0, 0, 0, 16, 48, 2)))
+	v.SetFault(nil)
+	if end := v.Data() + int64(places)*int64(model.PageSize); last.Load() != end {
+		t.Fatalf("the last page ends at %d, want %d; the test proves nothing", last.Load(), end)
+	}
+	for _, checkpoint := range []bool{false, true} {
+		if checkpoint {
+			must(t, b.d.Checkpoint())
+		}
+		v.Crash(50)
+		_ = b.d.Close()
+		b.d = openDrive(t, v)
+		must(t, b.equals(b.d, 1, 1, 4, 1))
+		if used := b.d.Usage().Used; used != 4*model.PageSize || b.d.SpaceCounted() {
+			t.Errorf("%d bytes are used; the space was counted: %t", used, b.d.SpaceCounted())
+		}
+	}
+	closed(t, b.d)
+}
 
 // A discard of any length removes exactly its blocks. It may take many batches, have pages in
 // memory and in the store, and follow a write that is not answered yet.
@@ -183,7 +221,7 @@ func TestSharedPlaces(t *testing.T) {
 			closed(t, d)
 		}
 		var err error
-		if d, err = heard(v.Open(ctx, disk.Options{Cluster: cluster})); err != nil {
+		if d, err = heard(v.Open(ctx, disk.Options{Cluster: cluster})); err != nil { //nolint:contextcheck // heard waits to the end
 			t.Fatal(err)
 		}
 	}

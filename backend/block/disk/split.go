@@ -1,9 +1,11 @@
 package disk
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
+	"math"
 	"math/bits"
 	"slices"
 	"sync"
@@ -111,16 +113,14 @@ func (d *Disk) AllowSplit(ctx context.Context) error {
 		return err
 	}
 	defer d.exit()
-	return d.allowSplit()
-}
-
-func (d *Disk) allowSplit() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for d.err == nil && !d.splits {
 		d.format, d.wanted = superSplit, true
 		d.chores.Signal()
-		d.room.Wait()
+		if err := d.awaitCheckpoint(ctx); err != nil {
+			return err
+		}
 	}
 	return d.refusal()
 }
@@ -146,7 +146,7 @@ func (d *Disk) readSome(k pageKey, v version, some uint16, page []byte) (bad uin
 			key: k, epoch: v.epoch, exact: true, first: first, n: n, dst: page[first*blockSize:][:n*blockSize],
 		})
 	}
-	if err = d.readPages(parts, 0, 0); err != nil {
+	if err = d.readOwn(parts); err != nil {
 		return 0, false, err
 	}
 	same = true
@@ -198,10 +198,16 @@ func (d *Disk) writeSome(p place, some uint16, page []byte) error {
 }
 
 const (
-	// mergesMost limits how many pages can wait to be merged. A scrub finds any others.
+	// mergesMost limits how many pages are queued to be merged. findMerges finds the others, and looks at mergeScan
+	// versions at a time.
 	mergesMost = 1 << 17
-	// mergeTogether is how many pages are merged at once: as many as fit into a few batches.
+	mergeScan  = 1 << 14
+	// mergeTogether is how many pages are merged at once: as many as fit into a few batches. mergeBusy is the same while
+	// the disk has other work, because a request may have to wait behind all of them.
 	mergeTogether = 16
+	mergeBusy     = 4
+	// mergeRest is the shortest pause. Shorter ones are added up.
+	mergeRest = 4 * time.Millisecond
 	// mergeNap is the pause after a round in which every page was written to meanwhile.
 	mergeNap = 100 * time.Millisecond
 )
@@ -209,23 +215,99 @@ const (
 // mayMerge queues a page to be merged if one of its versions is split. The mutex is held.
 func (d *Disk) mayMerge(k pageKey, vs []version) {
 	for i := range vs {
-		if vs[i].split() && len(d.merges) < mergesMost {
-			d.merges[k] = struct{}{}
-			select {
-			case d.merging <- struct{}{}:
-			default:
-			}
+		if vs[i].split() {
+			d.queueMerge(k)
 			return
 		}
 	}
 }
 
+// queueMerge queues a page to be merged. If the queue is full, findMerges looks for the page later. The mutex is held.
+func (d *Disk) queueMerge(k pageKey) (queued bool) {
+	if queued = len(d.merges) < d.mergesMost; queued {
+		d.merges[k] = struct{}{}
+	} else {
+		d.mergeLater(k)
+	}
+	select {
+	case d.merging <- struct{}{}:
+	default:
+	}
+	return queued
+}
+
+// mergeLater notes that pages of a column, from the given one on, may have to be merged but are not queued. The mutex is
+// held.
+func (d *Disk) mergeLater(k pageKey) {
+	c := columnKey{k.vol, k.column}
+	if first, noted := d.unqueued[c]; !noted || k.page < first {
+		d.unqueued[c] = k.page
+	}
+}
+
+// findMerges queues pages that found the queue full. It reports whether there may have been any. It finds pages that
+// have changed since the last checkpoint in memory, and the others in the store.
+func (d *Disk) findMerges() bool {
+	if err := d.enter(context.Background()); err != nil {
+		return false // the disk is closing or has failed
+	}
+	defer d.exit()
+	d.mu.Lock()
+	var c columnKey
+	from, some := uint32(0), len(d.unqueued) > 0
+	for c, from = range d.unqueued {
+		delete(d.unqueued, c)
+		break
+	}
+	for _, l := range d.pages.clock {
+		if !some || l.key.vol != c.vol || l.key.column != c.column {
+			continue
+		}
+		for left := l.dirty | l.flushing; left != 0; left &= left - 1 {
+			i := bits.TrailingZeros16(left)
+			if slices.ContainsFunc(l.pages[i], d.isLone) {
+				d.queueMerge(l.key.page(i))
+			}
+		}
+	}
+	d.mu.Unlock()
+	if !some {
+		return false
+	}
+	seen := 0
+	err := d.store.scan(c.vol, c.column, from, math.MaxUint32+1, func(page uint32, v version) bool {
+		seen++
+		if !v.split() && seen < mergeScan {
+			return true
+		}
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		k := pageKey{c.vol, c.column, page}
+		if seen >= mergeScan {
+			d.mergeLater(k)
+			return false
+		}
+		return !d.isLone(v) || d.queueMerge(k)
+	})
+	if err != nil {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.fail(err)
+	}
+	return true
+}
+
+// isLone reports whether a version lies in two places and shares neither. The mutex is held.
+func (d *Disk) isLone(v version) bool {
+	return v.split() && d.refs.of(v.base) < 2 && d.refs.of(v.place) < 2
+}
+
 // takeMerges returns some of the pages that wait to be merged.
-func (d *Disk) takeMerges() (out []pageKey) {
+func (d *Disk) takeMerges(most int) (out []pageKey) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for k := range d.merges {
-		if len(out) == mergeTogether {
+		if len(out) == most {
 			break
 		}
 		delete(d.merges, k)
@@ -234,11 +316,15 @@ func (d *Disk) takeMerges() (out []pageKey) {
 	return out
 }
 
-// mergeAll is the goroutine that merges pages.
+// mergeAll is the goroutine that merges pages. While the disk has other work, it merges few pages at once, and takes at
+// most half of the time.
 func (d *Disk) mergeAll() {
+	others, together := d.requests(), mergeTogether
+	debt := time.Duration(0)
 	for {
-		pages := d.takeMerges()
-		if len(pages) == 0 {
+		begun := time.Now()
+		pages := d.takeMerges(together)
+		if len(pages) == 0 && !d.findMerges() {
 			select {
 			case <-d.merging:
 				continue
@@ -254,15 +340,36 @@ func (d *Disk) mergeAll() {
 			wait.Go(func() { again[i] = d.mergePage(k) })
 		}
 		wait.Wait()
-		if slices.Contains(again, false) {
-			continue
+		together = mergeTogether
+		if now := d.requests(); now != others {
+			others, together = now, mergeBusy
+			debt += time.Since(begun)
 		}
-		select {
-		case <-time.After(mergeNap):
-		case <-d.stop:
-		case <-d.failed:
+		if len(pages) > 0 && !slices.Contains(again, false) {
+			debt = max(debt, mergeNap)
+		}
+		pause := time.Duration(0)
+		if debt >= mergeRest {
+			pause, debt = debt, 0
+		}
+		if !d.giveWay(pause) {
+			return
 		}
 	}
+}
+
+// giveWay pauses the merges. It also waits while a checkpoint is due, so that others never have to wait for memory. It
+// returns false if the disk is closing.
+func (d *Disk) giveWay(pause time.Duration) bool {
+	for pause > 0 || d.needsCheckpoint() {
+		select {
+		case <-time.After(cmp.Or(pause, inheritNap)):
+			pause = 0
+		case <-d.stop:
+			return false
+		}
+	}
+	return true
 }
 
 // mergePage merges the split versions of a page that share no place. It reports whether the page was written to
@@ -279,9 +386,7 @@ func (d *Disk) mergePage(k pageKey) (again bool) {
 	}
 	defer d.unpinLeaves([]*leaf{l})
 	d.mu.Lock()
-	alone := slices.DeleteFunc(slices.Clone(l.pages[i]), func(v version) bool {
-		return !v.split() || d.refs[v.base] > 1 || d.refs[v.place] > 1
-	})
+	alone := slices.DeleteFunc(slices.Clone(l.pages[i]), func(v version) bool { return !d.isLone(v) })
 	d.mu.Unlock()
 	for _, v := range alone {
 		again = !d.merge(k, v) || again

@@ -3,6 +3,7 @@ package disk_test
 import (
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -336,6 +337,86 @@ func TestMergeBesideWrites(t *testing.T) {
 		time.Sleep(time.Minute)
 		if all, _ := b.d.Splits(); all != 0 || b.used() != pages {
 			t.Errorf("%d versions lie in two places, and %d places are used for %d pages", all, b.used(), pages)
+		}
+		must(t, b.equals(b.d, 1, 1, pages, 2), b.d.CheckSpace())
+	})
+}
+
+// After a snapshot is deleted, its pages are merged in the background. Meanwhile most reads take as long as without
+// merges, on a drive that carries out one request after the other.
+func TestMergesGiveWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := newDrive(t, 128<<20)
+		b := &bench{newWorld(), openDrive(t, v)}
+		defer func() { closed(t, b.d) }()
+		const pages = 500
+		must(t, b.promise(1, 0, 0), b.promise(2, 0, 0), b.send(2, writeOp(0, 0, 0, 0, 1, 1)))
+		for page := range pages {
+			must(t, b.send(1, writeOp(0, 0, 0, page*16, 16, 1)), b.send(1, later(1, page*16, 4, 2)))
+		}
+		must(t, b.d.Checkpoint())
+		var free time.Time // when the drive has carried out all requests
+		v.SetFault(func(r *disktest.Request) error {
+			if now := time.Now(); !r.Map {
+				if free.Before(now) {
+					free = now
+				}
+				free = free.Add(time.Millisecond)
+				r.Delay = free.Sub(now)
+			}
+			return nil
+		})
+		done := make(chan error, pages)
+		for page := range pages {
+			b.start(1, &disk.Op{Kind: disk.Remove, Page: uint32(page)}, done)
+		}
+		for range pages {
+			must(t, <-done)
+		}
+		dst, sums := make([]byte, 4096), make([]uint32, 1)
+		var took []time.Duration
+		begun := time.Now()
+		for lone := 1; lone > 0; _, lone = b.d.Splits() {
+			at := time.Now()
+			must(t, b.d.Read(t.Context(), disk.Read{Volume: 2, Generation: 1, Count: 1}, dst, sums))
+			took = append(took, time.Since(at))
+			time.Sleep(time.Millisecond)
+		}
+		all := time.Since(begun)
+		slices.Sort(took)
+		half, most := took[len(took)/2], took[len(took)*9/10]
+		t.Logf("%d pages were merged in %v; half of the reads took up to %v, nine of ten up to %v", pages, all, half, most)
+		if half > time.Millisecond || most > 8*time.Millisecond || all > 5*time.Second {
+			t.Error("want 1 ms, 8 ms and 5 s")
+		}
+		v.SetFault(nil)
+	})
+}
+
+// All pages are merged in the end, even if there are far more than the queue can hold.
+func TestMoreMergesThanTheQueueHolds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &bench{newWorld(), openDrive(t, newDrive(t, 128<<20))}
+		defer func() { closed(t, b.d) }()
+		b.d.QueueMerges(8)
+		const pages = 600
+		must(t, b.promise(1, 0, 0))
+		for page := range pages {
+			must(t, b.send(1, writeOp(0, 0, 0, page*16, 16, 1)), b.send(1, later(1, page*16, 4, 2)))
+			if page == pages/2 {
+				must(t, b.d.Checkpoint())
+			}
+		}
+		done := make(chan error, pages)
+		for page := range pages {
+			b.start(1, &disk.Op{Kind: disk.Remove, Page: uint32(page)}, done)
+		}
+		for range pages {
+			must(t, <-done)
+		}
+		time.Sleep(time.Minute)
+		if used := b.used(); used != pages {
+			t.Errorf("%d places are used for %d pages", used, pages)
 		}
 		must(t, b.equals(b.d, 1, 1, pages, 2), b.d.CheckSpace())
 	})

@@ -223,6 +223,7 @@ var (
 	metaCounters = []byte{tableMeta, 'c'} // checksum errors, repaired
 	metaSpace    = []byte{tableMeta, 'b'} // journal batch of the space, and number of named places
 	metaScrub    = []byte{tableMeta, 's'} // times and position of the scrub
+	metaClosed   = []byte{tableMeta, 'e'} // the end of the journal when the disk was closed (closed.go)
 )
 
 func (s *store) get(key []byte) ([]byte, error) {

@@ -13,27 +13,33 @@ import (
 // (Promise.Applied and Settled). A row can only lose its end. So a disk has lost part of a column
 // if another disk has a settled stamp there that is above the last message that this one applied.
 //
-// Invariant: applied changes only if a holder has served since it was noted, because such a holder has made all active
-// members equal. So after an interrupted takeover, the next holder sees the same value.
+// Invariant: a holder raises applied only after it has accepted that the disk has lost nothing, in none of its columns.
+// Such a holder has sent the disk a watermark of its own generation, or a seal. It may send all other messages before it
+// knows the disk's losses, or while some columns of the disk are not served yet.
 type tail struct {
 	applied *model.Stamp           // nil: not known, the disk was used by an older program
 	newest  map[uint32]model.Stamp // column -> its newest settled stamp
 }
 
 // promise notes the last op of the previous holder's row when another generation is promised.
-func (t *tail) promise(was, now rowState) {
+func (u *uncertain) promise(was, now rowState) {
 	if was.generation == now.generation {
 		return
 	}
-	if was.watermark.Generation == was.generation {
-		t.applied = &model.Stamp{Generation: was.generation, Number: was.last}
-	} else if t.applied == nil {
-		t.applied = &was.watermark
+	accepted := was.watermark.Generation == was.generation
+	for k, op := range u.made {
+		accepted = accepted || k.page == SealPage && op.Generation == was.generation
+	}
+	switch {
+	case accepted:
+		u.applied = &model.Stamp{Generation: was.generation, Number: was.last}
+	case u.applied == nil:
+		u.applied = &was.watermark
 	}
 }
 
 func (t *tail) raise(column uint32, to model.Stamp) {
-	if !to.After(t.newest[column]) {
+	if to.Generation == 0 || !to.After(t.newest[column]) {
 		return
 	}
 	if t.newest == nil {
@@ -51,6 +57,11 @@ func (t *tail) columns() []ColumnStamp {
 	slices.SortFunc(out, func(a, b ColumnStamp) int { return cmp.Compare(a.Column, b.Column) })
 	return out
 }
+
+// SealPage is a page that no volume has. A Copy to it seals a column: the disk raises its newest settled stamp to that of
+// the version at once, instead of with a watermark. A holder seals a column after it has sent messages to some members
+// alone (volume/seal.go).
+const SealPage = math.MaxUint32 - 1
 
 // The map keeps the tail among the uncertain versions of its row, with a page number that no volume has. Programs that
 // do not know the tail treat these entries as pages without a version.

@@ -8,16 +8,16 @@ import (
 	"drystone.example/drystone/backend/model"
 )
 
-// next returns message n of a row, with a watermark.
+// next returns message n of a row, with a watermark. Each writes to another page.
 func next(g model.Generation, n uint64, watermark model.Stamp) *disk.Op {
-	op := writeOp(g, n, n-1, 0, 1, n)
+	op := writeOp(g, n, n-1, int(n)*model.BlocksPerPage, 1, n)
 	op.Watermark = watermark
 	return op
 }
 
-// A disk reports the last op that it applied under the last holder that served, until another
-// holder has served, over any number of promises, checkpoints and power cuts. Compared with the
-// settled stamps of other disks, that shows its losses.
+// A disk reports the last op that it applied under a holder that had accepted it, until another holder has accepted it,
+// over any number of promises, checkpoints and power cuts. Compared with the settled stamps of other disks, that shows
+// its losses.
 func TestTail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newDrive(t, 96<<20)
@@ -40,10 +40,27 @@ func TestTail(t *testing.T) {
 		}
 		has, settled := model.Stamp{Generation: 1, Number: 5}, model.Stamp{Generation: 1, Number: 4}
 		ask(2, has, settled)
-		if err := apply(d, next(2, 1, settled)); err != nil { // this holder does not serve yet
+		// This holder does not serve yet. It sends a Mark to every disk before it knows the disk's losses.
+		mark := &disk.Op{Kind: disk.Mark, Volume: 1, Generation: 2, Number: 1, Watermark: settled}
+		if err := apply(d, mark); err != nil {
 			t.Fatal(err)
 		}
 		ask(3, has, settled)
+		// A column may be served while another one is not.
+		if err := apply(d, next(3, 1, settled)); err != nil {
+			t.Fatal(err)
+		}
+		ask(4, has, settled)
+		// A seal goes only to a disk that has lost nothing.
+		seal := &disk.Op{
+			Kind: disk.Copy, Volume: 1, Generation: 4, Number: 1, Watermark: settled, Epoch: 1, Page: disk.SealPage,
+			Version: disk.Version{Page: disk.SealPage, Epoch: 1, Stamp: model.Stamp{Generation: 3, Number: 1}},
+		}
+		if err := apply(d, seal); err != nil {
+			t.Fatal(err)
+		}
+		has, settled = model.Stamp{Generation: 4, Number: 1}, model.Stamp{Generation: 3, Number: 1}
+		ask(5, has, settled)
 		reopen := func() {
 			t.Helper()
 			var err error
@@ -53,16 +70,16 @@ func TestTail(t *testing.T) {
 		}
 		closed(t, d)
 		reopen()
-		ask(4, has, settled)
+		ask(6, has, settled)
 		v.Crash(50)
 		_ = d.Close()
 		reopen()
 		defer func() { closed(t, d) }()
-		ask(5, has, settled)
-		if err := apply(d, next(5, 1, model.Stamp{Generation: 5})); err != nil {
+		ask(7, has, settled)
+		if err := apply(d, next(7, 1, model.Stamp{Generation: 7})); err != nil {
 			t.Fatal(err)
 		}
-		ask(6, model.Stamp{Generation: 5, Number: 1}, model.Stamp{Generation: 2, Number: 1})
+		ask(8, model.Stamp{Generation: 7, Number: 1}, model.Stamp{Generation: 4, Number: 1})
 	})
 }
 
@@ -103,5 +120,54 @@ func TestReadAfterOpening(t *testing.T) {
 		if code := read(); code != "" {
 			t.Errorf("a read of a row that went on: %q", code)
 		}
+	})
+}
+
+// After a crash, a disk may have lost data, and says so until a holder has served its volume. Opening it again in an orderly
+// way does not change that.
+func TestCrashed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := newDrive(t, 96<<20)
+		d := openDrive(t, v)
+		generation := model.Generation(1)
+		want := func(crashed bool, when string) {
+			t.Helper()
+			generation++
+			p, err := d.Prepare(t.Context(), disk.Prepare{Volume: 1, Generation: generation})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if p.Crashed != crashed {
+				t.Errorf("%s: the promise says that the disk has crashed: %v", when, p.Crashed)
+			}
+		}
+		reopen := func(crash bool) {
+			t.Helper()
+			if crash {
+				v.Crash(0)
+				_ = d.Close()
+			} else {
+				closed(t, d)
+			}
+			var err error
+			if d, err = v.Open(t.Context(), disk.Options{Cluster: cluster}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		must(t, apply(d, next(1, 1, model.Stamp{Generation: 1})))
+		want(false, "a new disk")
+		reopen(false)
+		want(false, "after it was closed")
+		reopen(true)
+		want(true, "after a crash")
+		reopen(false)
+		want(true, "after a crash, and after it was closed")
+		must(t, apply(d, next(generation, 1, model.Stamp{Generation: generation})))
+		want(false, "after a holder has served the volume")
+		reopen(false)
+		want(false, "after that, and after it was closed")
+		reopen(true)
+		want(true, "after another crash")
+		closed(t, d)
 	})
 }

@@ -11,7 +11,7 @@ import (
 	"drystone.example/drystone/backend/model"
 )
 
-// Limits of the disk's queue, and of one op.
+// Limits of the ops that the disk works on at one time, and of one op.
 const (
 	maxQueued      = 1024
 	maxQueuedBytes = 32 << 20
@@ -62,10 +62,13 @@ type part struct {
 
 func (p *part) mask() uint16 { return uint16((1<<p.n - 1) << p.first) }
 
-// Apply queues an op and returns. It blocks only while the queue is full. done is called exactly once: by a goroutine
-// of the disk when the op is durable or refused, or by Apply itself if the disk is closed. done must not block. It may
-// call Apply, which does not wait then. Ops of one volume are applied in the order of the calls. The caller must not
-// change op and op.Data before done is called; the disk needs neither afterwards.
+// Apply queues an op and returns at once, however busy the disk is. done is called exactly once: by a goroutine of the
+// disk when the op is durable or refused, or by Apply itself if the disk is closed. done must not block. It may call
+// Apply. Ops of one volume are applied in the order of the calls. The caller must not change op and op.Data before done
+// is called; the disk needs neither afterwards.
+//
+// The queue has no limit of its own. Its callers limit it: a holder by the window of a row, and the server by that of a
+// connection.
 func (d *Disk) Apply(op *Op, done func(error)) {
 	t := &task{op: op, done: done, begun: time.Now(), size: len(op.Sums) * blockSize}
 	t.err = op.check()
@@ -74,21 +77,36 @@ func (d *Disk) Apply(op *Op, done func(error)) {
 	}
 
 	d.mu.Lock()
-	for !d.closing && !d.answering && d.queued > 0 &&
-		(d.queued >= maxQueued || d.queuedBytes+t.size > maxQueuedBytes) {
-		d.room.Wait()
-	}
 	if d.closing {
 		d.mu.Unlock()
 		done(ErrClosed)
 		return
 	}
 	d.users++
+	t.row = d.rowOf(op.Volume)
+	var writes []*uring.Request
+	if len(d.turns) == 0 && d.mayBegin(t) {
+		writes = d.beginTask(t)
+	} else {
+		if len(t.row.later) == 0 {
+			d.turns = append(d.turns, t.row)
+		}
+		t.row.later = append(t.row.later, t)
+	}
+	d.mu.Unlock()
+	d.startAll(writes)
+}
+
+// mayBegin reports whether the disk may work on one more task now. The mutex is held.
+func (d *Disk) mayBegin(t *task) bool {
+	return d.queued == 0 || d.queued < maxQueued && d.queuedBytes+t.size <= maxQueuedBytes
+}
+
+// beginTask puts a task into its row's queue, and returns the writes that must be started for it. The mutex is held.
+func (d *Disk) beginTask(t *task) (writes []*uring.Request) {
 	d.queued++
 	d.queuedBytes += t.size
-	t.row = d.rowOf(op.Volume)
 	t.row.queue = append(t.row.queue, t)
-	var writes []*uring.Request
 	if t.err == nil && d.err == nil {
 		d.pinLeaves(t)
 		writes = d.placeData(t)
@@ -96,7 +114,26 @@ func (d *Disk) Apply(op *Op, done func(error)) {
 	if len(t.row.queue) == 1 && t.wait == 0 {
 		d.makeReady(t.row)
 	}
-	d.mu.Unlock()
+	return writes
+}
+
+// beginLater begins tasks that had to wait, and returns the writes that must be started for them. It takes one task of
+// each row in turn, so that a volume with much to write does not hold up the others. The mutex is held.
+func (d *Disk) beginLater() (writes []*uring.Request) {
+	for len(d.turns) > 0 && d.mayBegin(d.turns[0].later[0]) {
+		r := d.turns[0]
+		t := r.later[0]
+		d.turns, r.later = d.turns[1:], r.later[1:]
+		if len(r.later) > 0 {
+			d.turns = append(d.turns, r)
+		}
+		writes = append(writes, d.beginTask(t)...)
+	}
+	return writes
+}
+
+// startAll starts some writes. The mutex is not held.
+func (d *Disk) startAll(writes []*uring.Request) {
 	for _, w := range writes {
 		d.area.Start(w)
 	}

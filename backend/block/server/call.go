@@ -61,28 +61,26 @@ func (c *call) free() {
 	pool.Put(c)
 }
 
-// take counts the call in the disk's and the volume's windows, and gives it the next id of the link; peer.mu is held.
+// take counts the call in the disk's window, and gives it the next id of the link; peer.mu is held.
 func (c *call) take() {
 	p := c.remote.peer
 	c.link = p.link
 	c.link.lastID++
 	c.id = c.link.lastID
-	if c.kind != kindApply {
+	if c.kind == kindApply {
+		c.remote.ops.add(c.weight)
+	} else {
 		c.remote.reads.add(c.weight)
-		return
 	}
-	c.remote.ops.add(c.weight)
-	c.remote.volume(c.op.Volume).add(c.weight)
 }
 
-// release takes the call out of the windows; peer.mu is held.
+// release takes the call out of the window; peer.mu is held.
 func (c *call) release() {
-	if c.kind != kindApply {
+	if c.kind == kindApply {
+		c.remote.ops.drop(c.weight)
+	} else {
 		c.remote.reads.drop(c.weight)
-		return
 	}
-	c.remote.ops.drop(c.weight)
-	c.remote.volume(c.op.Volume).drop(c.weight)
 }
 
 // frame implements outgoing.
@@ -143,10 +141,9 @@ func (c *call) finish(err error) {
 	}
 }
 
-// Apply sends an op and calls done exactly once, possibly before it returns. It waits only while the window
-// of the disk or the volume is full, and at most until the link breaks. The caller keeps op and its data
-// unchanged until done. done runs on the goroutines of the connection. So it must not block, and must not
-// call Apply, which could wait for room that only these goroutines can make.
+// Apply sends an op and calls done exactly once, possibly before it returns. It returns at once: while the window of
+// the disk is full, the op waits in a list. The caller keeps op and its data unchanged until done. done runs on the
+// goroutines of the connection, so it must not block. It may call Apply.
 func (r *Remote) Apply(op *disk.Op, done func(error)) {
 	n := dataBlocks(op)
 	if n > maxBlocks || len(op.Sums) != n {
@@ -155,7 +152,7 @@ func (r *Remote) Apply(op *disk.Op, done func(error)) {
 	}
 	c := newCall(r, kindApply)
 	c.op, c.done, c.weight = op, done, n*int(model.BlockSize)
-	if err := r.peer.send(context.Background(), c); err != nil {
+	if err := r.peer.apply(c); err != nil {
 		c.free()
 		done(err)
 	}

@@ -363,12 +363,18 @@ func decodeVersionQuery(meta []byte) (versionQuery, error) {
 const (
 	noPage   = math.MaxUint32 // the stamp is Settled of the column
 	noColumn = math.MaxUint32 // with noPage: the stamp is Applied
+
+	afterCrash = model.Epoch(1) // with Applied: Crashed is set
 )
 
 func encodePromise(p disk.Promise) []byte {
 	list := make([]disk.ColumnVersion, 0, 1+len(p.Settled)+len(p.Uncertain))
 	if p.Applied != nil {
-		list = append(list, disk.ColumnVersion{Column: noColumn, Version: disk.Version{Page: noPage, Stamp: *p.Applied}})
+		v := disk.Version{Page: noPage, Stamp: *p.Applied}
+		if p.Crashed {
+			v.Epoch = afterCrash
+		}
+		list = append(list, disk.ColumnVersion{Column: noColumn, Version: v})
 	}
 	for _, s := range p.Settled {
 		list = append(list, disk.ColumnVersion{Column: s.Column, Version: disk.Version{Page: noPage, Stamp: s.Stamp}})
@@ -398,7 +404,7 @@ func decodePromise(data []byte) (p disk.Promise, err error) {
 		case v.Page != noPage:
 			p.Uncertain = append(p.Uncertain, v)
 		case v.Column == noColumn:
-			p.Applied = &v.Stamp
+			p.Applied, p.Crashed = &v.Stamp, v.Epoch == afterCrash
 		default:
 			p.Settled = append(p.Settled, disk.ColumnStamp{Column: v.Column, Stamp: v.Stamp})
 		}

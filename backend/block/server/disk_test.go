@@ -2,12 +2,17 @@ package server_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"drystone.example/drystone/backend/block/disk"
+	"drystone.example/drystone/backend/block/disk/disktest"
 	"drystone.example/drystone/backend/block/server"
+	"drystone.example/drystone/backend/cluster/wire/wiretest"
 	"drystone.example/drystone/backend/model"
 )
 
@@ -63,6 +68,59 @@ func checkPage(t *testing.T, remote *server.Remote, want []byte, sums ...uint32)
 	if err != nil || !v.Equal(list.Versions[0]) || !bytes.Equal(page, want) {
 		t.Errorf("ReadVersion = %+v, %v", v, err)
 	}
+}
+
+// The device of a disk does not answer any more, while a client writes and reads. The client's reads end when their
+// contexts do, and the node can end its connections at once.
+func TestConnectionsEndBesideAHungDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, wiretest.NewNet(), server.Config{})
+		drive := disktest.New(1, 64<<20)
+		id, err := drive.Format(t.Context(), r.cluster.ID)
+		if err != nil {
+			t.Fatal(err)
+		}
+		d, err := drive.Open(t.Context(), disk.Options{Cluster: r.cluster.ID})
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.server.Add(id, d)
+		remote := r.client.Disk(store, id)
+		if _, err := remote.Prepare(t.Context(), disk.Prepare{Volume: 1, Generation: 1}); err != nil {
+			t.Fatal(err)
+		}
+		w := &writes{volume: 1}
+		data, sums := payload(16, 1)
+		if err := apply(remote, w.next(0, data, sums)); err != nil {
+			t.Fatal(err)
+		}
+		drive.SetDelay(time.Hour)
+		answers := make(chan error, 100)
+		for range cap(answers) {
+			remote.Apply(w.next(0, data, sums), func(err error) { answers <- err })
+		}
+		for range 50 {
+			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+			err := remote.Read(ctx, disk.Read{Volume: 1, Generation: 1, Count: 16}, make([]byte, 65536), make([]uint32, 16))
+			cancel()
+			if model.CodeOf(err) != model.Unavailable {
+				t.Fatalf("Read: %v, want unavailable", err)
+			}
+		}
+		begun := time.Now()
+		r.halt()
+		if took := time.Since(begun); took > time.Second {
+			t.Errorf("the node has waited %v for its connections to end", took)
+		}
+		for range cap(answers) {
+			if err := <-answers; model.CodeOf(err) != model.Unavailable {
+				t.Fatalf("Apply: %v, want unavailable", err)
+			}
+		}
+		if err := d.Close(); err != nil { // waits for the device
+			t.Error(err)
+		}
+	})
 }
 
 // A row of a real disk behind the wire. The disk promises, applies writes in order, checks the generation,

@@ -225,7 +225,7 @@ func (r *request) doRead(ctx context.Context, d Disk) error {
 		r.sums = make([]uint32, q.Count)
 	}
 	r.sums, r.data = r.sums[:q.Count], r.buf.Bytes
-	return d.Read(ctx, q, r.buf.Bytes, r.sums)
+	return d.ReadBuffer(ctx, q, r.buf, r.sums)
 }
 
 func (r *request) doList(ctx context.Context, d Disk) error {

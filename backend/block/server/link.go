@@ -226,6 +226,7 @@ func (l *link) close(c *call) {
 	delete(l.pending, c.id)
 	c.over = true
 	c.release()
+	c.remote.applyLater()
 	if l.peer.waiting > 0 {
 		l.peer.room.Broadcast()
 	}

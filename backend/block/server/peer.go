@@ -34,7 +34,10 @@ type Remote struct {
 
 	// Requests under way; peer.mu guards these fields.
 	ops, reads account
-	volumes    map[model.VolumeID]*account // of ops only
+	// later has the ops that do not fit into the window yet, and turns the order in which the volumes get room.
+	// Their holders limit their number (volume.Disk).
+	later map[model.VolumeID][]*call
+	turns []model.VolumeID
 }
 
 // An account counts requests and bytes under way.
@@ -48,9 +51,6 @@ func (a *account) fits(bytes, most, bytesMost int) bool {
 	return a.n == 0 || a.n < most && a.bytes+bytes <= bytesMost
 }
 
-// volumesKept is the number of accounts a Remote keeps before it drops the empty ones.
-const volumesKept = 1024
-
 func newPeer(c *Client, node model.NodeID) *peer {
 	p := &peer{client: c, node: node, remotes: map[model.DiskID]*Remote{}}
 	p.room = sync.NewCond(&p.mu)
@@ -62,7 +62,7 @@ func (p *peer) remote(id model.DiskID) *Remote {
 	defer p.mu.Unlock()
 	r := p.remotes[id]
 	if r == nil {
-		r = &Remote{peer: p, id: id, volumes: map[model.VolumeID]*account{}}
+		r = &Remote{peer: p, id: id, later: map[model.VolumeID][]*call{}}
 		p.remotes[id] = r
 	}
 	return r
@@ -81,54 +81,80 @@ func (p *peer) close() {
 
 var errClosed = model.Errorf(model.Unavailable, "this node is shutting down")
 
-// volume returns the account of a volume; peer.mu is held.
-func (r *Remote) volume(id model.VolumeID) *account {
-	a := r.volumes[id]
-	if a != nil {
-		return a
-	}
-	if len(r.volumes) >= volumesKept {
-		for id, a := range r.volumes {
-			if a.n == 0 {
-				delete(r.volumes, id)
-			}
-		}
-	}
-	a = &account{}
-	r.volumes[id] = a
-	return a
-}
+// mayTake reports whether an op has room in the window; peer.mu is held.
+func (r *Remote) mayTake(c *call) bool { return r.ops.fits(c.weight, windowOps, windowBytes) }
 
-// fits reports whether a call has room in the windows; peer.mu is held.
-func (r *Remote) fits(c *call) bool {
-	if c.kind != kindApply {
-		return r.reads.fits(c.weight, windowReads, windowReadBytes)
-	}
-	return r.ops.fits(c.weight, windowOps, windowBytes) &&
-		r.volume(c.op.Volume).fits(c.weight, windowOps/volumeShare, windowBytes/volumeShare)
-}
-
-// send waits for room in the windows, and queues a call on the link. It makes a link if there is none. After an error,
+// apply queues an op on the link, or keeps it until there is room in the window. It waits for nothing. After an error,
 // the caller has to free the call.
-func (p *peer) send(ctx context.Context, c *call) error {
+func (p *peer) apply(c *call) error {
 	p.mu.Lock()
-	if !c.remote.fits(c) {
-		p.awaitRoom(ctx, c)
-	}
-	if err := p.ready(ctx); err != nil {
-		p.mu.Unlock()
+	defer p.mu.Unlock()
+	if err := p.ready(); err != nil {
 		return err
 	}
+	r, vol := c.remote, c.op.Volume
+	if len(r.turns) == 0 && r.mayTake(c) {
+		p.put(c)
+		return nil
+	}
+	if len(r.later[vol]) == 0 {
+		r.turns = append(r.turns, vol)
+	}
+	r.later[vol] = append(r.later[vol], c)
+	return nil
+}
+
+// applyLater queues ops that had to wait, while there is room. It takes one op of each volume in turn, so that a volume
+// with much to write does not hold up the others. peer.mu is held.
+//
+// Invariant: ops wait only while others are under way, so an answer or the end of the link always follows.
+func (r *Remote) applyLater() {
+	for len(r.turns) > 0 {
+		vol := r.turns[0]
+		list := r.later[vol]
+		if !r.mayTake(list[0]) {
+			return
+		}
+		r.peer.put(list[0])
+		r.turns = r.turns[1:]
+		if len(list) > 1 {
+			r.later[vol], r.turns = list[1:], append(r.turns, vol)
+		} else {
+			delete(r.later, vol)
+		}
+	}
+}
+
+// send waits for room in the window of all requests other than ops, and queues one on the link. After an error, the
+// caller has to free the call.
+func (p *peer) send(ctx context.Context, c *call) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !c.remote.mayAsk(c) {
+		p.awaitRoom(ctx, c)
+	}
+	if err := p.ready(); err != nil {
+		return err
+	}
+	if ctx.Err() != nil {
+		return model.Errorf(model.Unavailable, "no room for a request to node %s in time: %w", p.node, ctx.Err())
+	}
+	p.put(c)
+	return nil
+}
+
+// mayAsk reports whether a request other than an op has room in the window; peer.mu is held.
+func (r *Remote) mayAsk(c *call) bool { return r.reads.fits(c.weight, windowReads, windowReadBytes) }
+
+// put queues a call on the link. The ids are in order on the wire as well, because p.mu is held.
+func (p *peer) put(c *call) {
 	l := p.link
 	c.take()
 	l.pending[c.id] = c
 	if len(l.pending) == 1 {
 		l.begun()
 	}
-	// Put under p.mu, so that the ids are in order on the wire as well. put does not block.
-	l.out.put(c)
-	p.mu.Unlock()
-	return nil
+	l.out.put(c) // does not block
 }
 
 // awaitRoom waits until the call fits, the context ends or the peer is closed;
@@ -141,19 +167,17 @@ func (p *peer) awaitRoom(ctx context.Context, c *call) {
 	})
 	defer stop()
 	p.waiting++
-	for !p.closed && ctx.Err() == nil && !c.remote.fits(c) {
+	for !p.closed && ctx.Err() == nil && !c.remote.mayAsk(c) {
 		p.room.Wait()
 	}
 	p.waiting--
 }
 
 // ready makes a link if there is none, or returns why that is not possible now; p.mu is held.
-func (p *peer) ready(ctx context.Context) error {
+func (p *peer) ready() error {
 	switch {
 	case p.closed:
 		return errClosed
-	case ctx.Err() != nil:
-		return model.Errorf(model.Unavailable, "no room for a request to node %s in time: %w", p.node, ctx.Err())
 	case p.link != nil:
 		return nil
 	case p.failed != nil && time.Now().Before(p.retryAt):
@@ -167,8 +191,8 @@ func (p *peer) ready(ctx context.Context) error {
 	return nil
 }
 
-// lost removes a link that has ended from its peer, and returns the link's unanswered calls. A link that never
-// connected delays the next attempt.
+// lost removes a link that has ended from its peer, and returns the link's unanswered calls and those that waited for
+// them. A link that never connected delays the next attempt.
 func (p *peer) lost(l *link, stood bool, err error) []*call {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -180,6 +204,13 @@ func (p *peer) lost(l *link, stood bool, err error) []*call {
 		p.failed, p.retryAt = err, time.Now().Add(p.backoff)
 	}
 	left := make([]*call, 0, len(l.pending))
+	for _, r := range p.remotes {
+		for _, list := range r.later {
+			left = append(left, list...)
+		}
+		clear(r.later)
+		r.turns = nil
+	}
 	for _, c := range l.pending {
 		l.close(c)
 		left = append(left, c)

@@ -43,7 +43,6 @@ const (
 	windowBytes     = 16 << 20 // of their data
 	windowReads     = 256      // of all other requests, per disk and connection
 	windowReadBytes = 16 << 20 // of the data they ask for
-	volumeShare     = 2        // one volume has at most 1/volumeShare of a disk's window
 )
 
 // Time limits and intervals of a connection.

@@ -112,8 +112,7 @@ type memDisk struct {
 	queue   []task
 	asleep  bool
 	stopped bool
-	held    bool          // hangs
-	apply   chan struct{} // closed while Apply does not block
+	held    bool // hangs
 	last    map[model.VolumeID]uint64
 	applied []uint64 // numbers in order of Apply
 	blocks  map[uint64][]byte
@@ -134,9 +133,8 @@ func newMemDisk(tb testing.TB) *memDisk {
 	tb.Helper()
 	d := &memDisk{
 		last: map[model.VolumeID]uint64{}, blocks: map[uint64][]byte{},
-		wake: make(chan struct{}, 1), done: make(chan struct{}), apply: make(chan struct{}),
+		wake: make(chan struct{}, 1), done: make(chan struct{}),
 	}
-	close(d.apply)
 	go d.run()
 	tb.Cleanup(func() {
 		d.hold(false)
@@ -165,13 +163,11 @@ func (d *memDisk) hold(on bool) {
 	d.kick()
 }
 
-// block makes Apply itself hang until the returned function is called.
-func (d *memDisk) block() (release func()) {
-	c := make(chan struct{})
+// waiting returns how many ops the disk has and has not answered.
+func (d *memDisk) waiting() int {
 	d.mu.Lock()
-	d.apply = c
-	d.mu.Unlock()
-	return sync.OnceFunc(func() { close(c) })
+	defer d.mu.Unlock()
+	return len(d.queue)
 }
 
 func (d *memDisk) run() {
@@ -230,10 +226,6 @@ func (d *memDisk) one(op *disk.Op) error {
 
 func (d *memDisk) Apply(op *disk.Op, done func(error)) {
 	d.mu.Lock()
-	open := d.apply
-	d.mu.Unlock()
-	<-open
-	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.queue = append(d.queue, task{op, done})
 	if !d.held {
@@ -257,6 +249,10 @@ func (d *memDisk) Prepare(_ context.Context, p disk.Prepare) (disk.Promise, erro
 		out.Uncertain = append(out.Uncertain, disk.ColumnVersion{Column: 7 * i, Version: v})
 	}
 	return out, nil
+}
+
+func (d *memDisk) ReadBuffer(ctx context.Context, r disk.Read, into *iobuf.Buffer, sums []uint32) error {
+	return d.Read(ctx, r, into.Bytes, sums)
 }
 
 // Read makes its answer from the request.

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"drystone.example/drystone/backend/base/iobuf"
 	"drystone.example/drystone/backend/block/disk"
 	"drystone.example/drystone/backend/model"
 )
@@ -17,7 +18,7 @@ import (
 type Disk interface {
 	Prepare(ctx context.Context, p disk.Prepare) (disk.Promise, error)
 	Apply(op *disk.Op, done func(error))
-	Read(ctx context.Context, r disk.Read, dst []byte, sums []uint32) error
+	ReadBuffer(ctx context.Context, r disk.Read, into *iobuf.Buffer, sums []uint32) error
 	List(ctx context.Context, l disk.List) (disk.Listing, error)
 	Digest(ctx context.Context, l disk.List) (disk.Digest, error)
 	ReadVersion(ctx context.Context, vol model.VolumeID, gen model.Generation, column, page uint32,

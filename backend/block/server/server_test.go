@@ -19,8 +19,13 @@ import (
 	"drystone.example/drystone/backend/model"
 )
 
+// An applier is a disk or a Remote.
+type applier interface {
+	Apply(op *disk.Op, done func(error))
+}
+
 // apply sends an op and waits for its answer.
-func apply(d server.Disk, op *disk.Op) error {
+func apply(d applier, op *disk.Op) error {
 	done := make(chan error, 1)
 	d.Apply(op, func(err error) { done <- err })
 	return <-done
@@ -306,8 +311,8 @@ func TestHowSoonItIsNoticed(t *testing.T) {
 	})
 }
 
-// A disk that hangs, in Apply, in a write or in a read, holds up no other disk,
-// and does not break the connection however long it takes.
+// A disk that hangs holds up no other disk, and does not break the connection however long it takes. More ops than fit
+// into the window wait for it, but not their sender.
 func TestHungDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, wiretest.NewNet(), server.Config{})
@@ -318,11 +323,21 @@ func TestHungDisk(t *testing.T) {
 		data, sums := payload(1, 1)
 		first, second := &writes{volume: 1}, &writes{volume: 2}
 		hung.hold(true)
-		answer := make(chan error, 3)
-		bad.Apply(first.next(1, data, sums), func(err error) { answer <- err })
+		const ops = 3000
+		answer := make(chan error, ops)
+		sent := make(chan struct{})
+		go func() {
+			defer close(sent)
+			for range ops {
+				bad.Apply(first.next(1, data, sums), func(err error) { answer <- err })
+			}
+		}()
 		synctest.Wait()
-		release := hung.block()
-		bad.Apply(first.next(2, data, sums), func(err error) { answer <- err })
+		select {
+		case <-sent:
+		default:
+			t.Error("Apply waits for a disk that hangs")
+		}
 		for range 60 {
 			time.Sleep(time.Second)
 			if err := apply(other, second.next(1, data, sums)); err != nil {
@@ -336,8 +351,7 @@ func TestHungDisk(t *testing.T) {
 		}
 		time.Sleep(time.Minute) // nothing but the hung requests
 		hung.hold(false)
-		release()
-		for range 2 {
+		for range ops {
 			if err := <-answer; err != nil {
 				t.Errorf("after it hung: %v", err)
 			}
@@ -397,8 +411,8 @@ func testDisksComeAndGo(t *testing.T) {
 	}
 }
 
-// The windows of a volume and of a disk bound the ops under way. Later ops wait, other volumes do not, and
-// nothing is lost.
+// The window of a disk bounds the ops under way. Later ops wait, and Apply returns at once. A volume with few ops does
+// not wait for all those of another one. The ops of each volume arrive in order.
 func TestWindows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, wiretest.NewNet(), server.Config{})
@@ -407,45 +421,44 @@ func TestWindows(t *testing.T) {
 		remote := r.client.Disk(store, 5)
 		d.hold(true)
 		var mu sync.Mutex
-		sent, answered := map[int]int{}, 0
-		flood := func(v, n, blocks int) {
+		var order []model.VolumeID
+		flood := func(v model.VolumeID, n, blocks int) {
 			data, sums := payload(blocks, 1)
-			w := &writes{volume: model.VolumeID(v)}
+			w := &writes{volume: v}
 			for range n {
 				remote.Apply(w.next(1, data, sums), func(err error) {
 					if err != nil {
 						t.Errorf("volume %d: %v", v, err)
 					}
 					mu.Lock()
-					answered++
+					order = append(order, v)
 					mu.Unlock()
 				})
-				mu.Lock()
-				sent[v]++
-				mu.Unlock()
 			}
 		}
-		go flood(1, 2000, 1)
+		const many, large, few = 3000, 40, 5
+		flood(1, many, 1)
 		synctest.Wait()
-		if sent[1] != 512 {
-			t.Errorf("one volume has %d ops under way, want 512", sent[1])
+		if n := d.waiting(); n != 1024 {
+			t.Errorf("the disk has %d ops, want 1024", n)
 		}
-		go flood(2, 20, 256)
-		synctest.Wait()
-		if sent[2] != 8 {
-			t.Errorf("another has %d MiB under way, want 8", sent[2])
-		}
-		go flood(3, 2000, 1)
-		synctest.Wait()
-		if sum := sent[1] + sent[2] + sent[3]; sum != 1024 {
-			t.Errorf("a disk has %d ops under way, want 1024", sum)
-		}
+		flood(2, large, 256)
+		flood(3, few, 1)
 		time.Sleep(time.Minute)
 		d.hold(false)
 		synctest.Wait()
 		time.Sleep(time.Second)
-		if answered != 4020 {
-			t.Errorf("%d ops answered, want 4020", answered)
+		if len(order) != many+large+few {
+			t.Errorf("%d ops answered, want %d", len(order), many+large+few)
+		}
+		last := 0
+		for i, v := range order {
+			if v == 3 {
+				last = i
+			}
+		}
+		if most := 1024 + 3*few; last > most {
+			t.Errorf("a volume with %d ops waited for %d others, want at most %d", few, last, most)
 		}
 	})
 }
@@ -561,21 +574,17 @@ func TestClose(t *testing.T) {
 		data, sums := payload(1, 1)
 		w := &writes{volume: 1}
 		answers := make(chan error, 2000)
-		waiting := make(chan struct{})
-		go func() {
-			defer close(waiting)
-			for range 600 { // more than fits: the last ones wait in Apply
-				remote.Apply(w.next(1, data, sums), func(err error) { answers <- err })
-			}
-		}()
+		const ops = 1500 // more than fit into the window
+		for range ops {
+			remote.Apply(w.next(1, data, sums), func(err error) { answers <- err })
+		}
 		read := make(chan error, 1)
 		go func() {
 			read <- remote.Read(t.Context(), disk.Read{Volume: 1, Count: 1}, make([]byte, 4096), make([]uint32, 1))
 		}()
 		synctest.Wait()
 		r.client.Close()
-		<-waiting
-		for range 600 {
+		for range ops {
 			if err := <-answers; model.CodeOf(err) != model.Unavailable {
 				t.Fatalf("Apply at Close: %v; want unavailable", err)
 			}

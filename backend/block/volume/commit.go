@@ -194,15 +194,15 @@ func (v *Volume) plan(now time.Time) *proposal {
 	return p
 }
 
-// unproven spares a failing disk while it might be the last living member of a column. Another active
-// member is proven alive when it has answered a message that was sent at or after the oldest message that
-// the failing disk has not answered. Without such a proof, the other members are probed. All columns of the
-// disk wait meanwhile, so that one commit drops it from all of them.
+// unproven spares a failing disk while it might be the last living member of a column. Another active member is proven
+// alive when it has answered a message that was sent after the failing disk fell silent. If the failing disk is slow, all
+// other copies must have answered since it was chosen (slow.go). Without such a proof, the other members are probed. All
+// columns of the disk wait meanwhile, so that one commit drops it from all of them.
 func (v *Volume) unproven(p *proposal, spared map[model.DiskID]bool, now time.Time) {
 	for c := range v.columns {
 		well := v.columns[c].healthyMembers()
 		for _, m := range v.columns[c].members {
-			late := m.row != nil && m.row.first != nil && now.Sub(m.row.first.queued) >= v.cfg.Timeout/2
+			late := m.row != nil && m.row.first != nil && now.Sub(m.row.silentSince()) >= v.cfg.Timeout/2
 			if m.state != model.Active || !late && !v.failing(m) || v.proven(well, m) {
 				continue
 			}
@@ -231,15 +231,20 @@ func (c *column) undecided(m *member) bool {
 }
 
 func (v *Volume) proven(well []*member, m *member) bool {
-	if m.row == nil || m.row.first == nil {
+	var alive func(o *member) bool
+	switch {
+	case m.row == nil: // it has not promised; the others have, but perhaps long ago
+		alive = func(o *member) bool { return time.Since(o.row.heard) < v.cfg.Timeout }
+	case m.row.slow != nil && m.row.failure == nil:
+		return !slices.ContainsFunc(well, func(o *member) bool {
+			return o != m && o.row.slow == nil && o.row.heard.Before(m.row.slow.chosen)
+		})
+	case m.row.first == nil:
 		return true
+	default:
+		alive = func(o *member) bool { return o != m && !o.row.heard.Before(m.row.silentSince()) }
 	}
-	for _, o := range well {
-		if o != m && !o.row.heard.Before(m.row.first.queued) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(well, alive)
 }
 
 // needed returns the disks that a takeover waits for, because no active member of one of their columns is
@@ -262,10 +267,10 @@ func (v *Volume) needed() map[model.DiskID]bool {
 	return set
 }
 
-// healthyMembers returns the active members that promised and are not failing.
+// healthyMembers returns the active members that promised, are not failing, and have all data as far as is known.
 func (c *column) healthyMembers() (set []*member) {
 	for _, m := range c.members {
-		if m.state == model.Active && m.row != nil && m.row.failure == nil && m.row.state == live {
+		if m.state == model.Active && m.row != nil && m.row.failure == nil && m.row.state == live && m.doubt.IsZero() {
 			set = append(set, m)
 		}
 	}
@@ -294,7 +299,9 @@ func (v *Volume) failing(m *member) bool {
 func (v *Volume) planDrop(c int, m *member, p *proposal) {
 	ch := model.MemberChange{Column: c, Disk: m.disk, State: model.Stale, Cutoff: m.cutoff}
 	if m.state == model.Active {
-		ch.Cutoff = v.cutoff(c)
+		if ch.Cutoff = v.cutoff(c); m.has != nil && ch.Cutoff.After(*m.has) {
+			ch.Cutoff = *m.has
+		}
 	} else if m.refused != nil && m.cutoff.IsZero() {
 		ch.State = "" // it has nothing yet that is worth keeping
 	}
@@ -328,6 +335,7 @@ func (v *Volume) planColumn(c int, p *proposal, spared map[model.DiskID]bool) {
 	for _, m := range col.members {
 		last := len(well) == 0 || slices.Contains(well, m) && len(col.membersWithRoom()) == 0
 		if !v.failing(m) || last || spared[m.disk] {
+			v.endIfLost(c, m, last)
 			rest = append(rest, m)
 			continue
 		}
@@ -351,7 +359,7 @@ func (v *Volume) planColumn(c int, p *proposal, spared map[model.DiskID]bool) {
 	}
 	for i, m := range rest {
 		wanted := staying < v.rec.Copies && (!leaves(m) || active < v.rec.Copies)
-		if m.fill != nil && m.fill.finished && !v.failing(m) && wanted {
+		if m.fill != nil && m.fill.sealed && !v.failing(m) && wanted {
 			change(m, model.Active, model.Stamp{})
 			active++
 			if !leaves(m) {
@@ -369,15 +377,26 @@ func (v *Volume) planColumn(c int, p *proposal, spared map[model.DiskID]bool) {
 			}
 		case staying >= v.rec.Copies:
 			change(m, "", model.Stamp{}) // the column has all its copies without this member
-		case m.state == model.Joining:
-			joining++
-		case m.returns:
-			change(m, model.Joining, m.cutoff)
-			joining++
+		case m.state == model.Joining || m.returns:
+			if m.state == model.Stale {
+				change(m, model.Joining, m.cutoff)
+			}
+			if !v.paused(m.disk) {
+				joining++
+			}
 		}
 	}
 	if staying+joining < v.rec.Copies && v.serving {
 		p.short = append(p.short, c)
+	}
+}
+
+// endIfLost ends the volume if the last active member of a column has lost messages that it had confirmed. It would refuse
+// every later one. A new holder can use the data that the disk still has. v.mu is held.
+func (v *Volume) endIfLost(c int, m *member, last bool) {
+	if last && v.columns[c].served && m.state == model.Active && m.row != nil && m.row.failure != nil && m.row.gap {
+		v.end(model.Errorf(model.Fenced, "disk %s, the last one with column %d of volume %s, has lost writes that it had confirmed",
+			m.disk, c, v.id))
 	}
 }
 

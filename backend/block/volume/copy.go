@@ -60,7 +60,7 @@ func (v *Volume) copyAll(ctx context.Context, c int, want disk.Version, sources,
 func (v *Volume) copyLost(ctx context.Context, c int, want disk.Version, sources, targets []*row) (lost uint16, err error) {
 	j := v.newJob()
 	j.data = iobuf.Get(int(model.PageSize))
-	lost, mended, err := v.assemble(ctx, c, want, sources, j.data.Bytes)
+	lost, mended, err := v.assemble(ctx, c, want, sources, targets, j.data.Bytes)
 	if err != nil {
 		j.drop()
 		return 0, err
@@ -88,15 +88,16 @@ func (v *Volume) copyPieces(ctx context.Context, j *job, c int, want disk.Versio
 }
 
 // assemble reads a version that no source has undamaged, block by block, into page. Lost blocks are zeros there. It
-// returns the lost blocks, and the sources that blocks from elsewhere can repair.
+// returns the lost blocks, and the members that blocks from elsewhere can repair.
 //
 // Invariant: a block is lost only if every source has answered that its copy is damaged, and if no version of the page
 // on any member in reach has a whole block with the same sum. That includes members that were away during the last
-// writes, and versions of older epochs.
-func (v *Volume) assemble(ctx context.Context, c int, want disk.Version, sources []*row, page []byte) (
+// writes or are left out for being slow, and versions of older epochs. Every target must have answered, because a lost
+// block replaces the target's own one.
+func (v *Volume) assemble(ctx context.Context, c int, want disk.Version, sources, targets []*row, page []byte) (
 	lost uint16, mended []*row, err error,
 ) {
-	var all []holding
+	var all *holdings
 	found := false
 	for i := range want.Sums {
 		block := page[i*blockSize : (i+1)*blockSize]
@@ -109,11 +110,13 @@ func (v *Volume) assemble(ctx context.Context, c int, want disk.Version, sources
 			continue
 		}
 		if all == nil {
-			all = v.holdings(ctx, c, want.Page)
+			all = v.holdingsOf(ctx, c, want.Page)
 		}
 		switch {
 		case v.readBySum(ctx, c, want, i, all, block):
 			found = true
+		case !v.mayGiveUp(c, all, targets):
+			return 0, nil, model.Errorf(model.Unavailable, "a disk that does not answer may have the last good copy of page %d of column %d", want.Page, c)
 		case model.CodeOf(err) == model.Corrupt:
 			clear(block)
 			lost |= 1 << i
@@ -121,13 +124,27 @@ func (v *Volume) assemble(ctx context.Context, c int, want disk.Version, sources
 			return 0, nil, err
 		}
 	}
-	for _, h := range all {
-		if found && h.Version == want && slices.Contains(sources, h.row) {
-			mended = append(mended, h.row)
+	if lost != 0 {
+		v.noteLost(c, want.Page)
+	}
+	if found {
+		for _, h := range all.versions {
+			if h.Version == want && v.keepsUp(c, h.row, want.Page) {
+				mended = append(mended, h.row)
+			}
 		}
 	}
 	return lost, mended, nil
 }
+
+// holdings are the versions of a page that the members of its column have.
+type holdings struct {
+	versions []holding
+	silent   []*row // members that have not answered, and may have any version
+	missing  bool   // such a member has no row yet
+}
+
+func (h *holdings) isSilent(r *row) bool { return slices.Contains(h.silent, r) }
 
 // A holding is a version of a page that a member has.
 type holding struct {
@@ -136,14 +153,18 @@ type holding struct {
 	row *row
 }
 
-// holdings returns the versions of a page on all members of a column that are in reach, whatever their
-// state.
-func (v *Volume) holdings(ctx context.Context, c int, page uint32) (all []holding) {
+// holdingsOf lists a page on all members of a column that are in reach, whatever their state.
+func (v *Volume) holdingsOf(ctx context.Context, c int, page uint32) *holdings {
+	all := &holdings{missing: v.recall(ctx, c)}
 	var rows []*row
 	v.mu.Lock()
 	for _, m := range v.columns[c].members {
-		if m.row != nil && m.row.state == live && m.row.failure == nil {
+		switch {
+		case m.row == nil:
+		case m.row.state == live && m.row.failure == nil:
 			rows = append(rows, m.row)
+		default:
+			all.silent = append(all.silent, m.row)
 		}
 	}
 	v.mu.Unlock()
@@ -151,25 +172,34 @@ func (v *Volume) holdings(ctx context.Context, c int, page uint32) (all []holdin
 		versions, err := v.listPage(ctx, r, c, page)
 		if err != nil {
 			v.suspect(r, err)
+			all.silent = append(all.silent, r)
 			continue
 		}
 		for _, e := range epochs(versions, nil) {
-			all = append(all, holding{versions[e], r})
+			all.versions = append(all.versions, holding{versions[e], r})
 		}
 	}
 	return all
 }
 
 // readBySum reads a block of a version from any version of the page that has it whole, and
-// reports whether there is one.
-func (v *Volume) readBySum(ctx context.Context, c int, want disk.Version, i int, all []holding, block []byte) bool {
-	for _, h := range all {
-		r := disk.Read{
-			Volume: v.id, Generation: v.gen, Column: uint32(c),
-			Block: layout.FirstBlock(want.Page) + layout.Block(i), Count: 1, Epoch: h.Epoch,
+// reports whether there is one. It asks no member again that has not answered.
+//
+// Invariant: a block of another version is used only if its sum proves that the block has not changed since (sumsItself).
+func (v *Volume) readBySum(ctx context.Context, c int, want disk.Version, i int, all *holdings, block []byte) bool {
+	for _, h := range all.versions {
+		if h.Mask>>i&1 == 0 || h.Sums[i] != want.Sums[i] || all.isSilent(h.row) {
+			continue
 		}
-		if h.Mask>>i&1 != 0 && h.Sums[i] == want.Sums[i] && v.gatherBlock(ctx, r, want.Sums[i], []*row{h.row}, block) {
+		err := v.readOne(ctx, c, h.Version, i, h.row, block)
+		if err == nil && (h.Version == want || !sumsItself(block)) {
 			return true
+		}
+		if err == nil {
+			continue
+		}
+		if model.CodeOf(err) != model.Corrupt {
+			all.silent = append(all.silent, h.row)
 		}
 	}
 	return false
@@ -182,22 +212,30 @@ func (v *Volume) readBlock(ctx context.Context, c int, want disk.Version, i int,
 	defer cancel()
 	failed := error(model.Errorf(model.Unavailable, "no member in reach has page %d of column %d", want.Page, c))
 	for at, from := range sources {
-		var got [1]uint32
-		err := v.stopIfFenced(v.diskOf(from).Read(ctx, disk.Read{
-			Volume: v.id, Generation: v.gen, Column: uint32(c),
-			Block: layout.FirstBlock(want.Page) + layout.Block(i), Count: 1, Epoch: want.Epoch,
-		}, block, got[:]))
-		switch {
-		case err == nil && sumOf(block) == want.Sums[i]:
+		err := v.readOne(ctx, c, want, i, from, block)
+		if err == nil {
 			return nil
-		case err == nil:
-			err = model.Errorf(model.Corrupt, "block %d of page %d on disk %s does not match its checksum", i, want.Page, from.id)
 		}
 		if at == 0 || model.CodeOf(err) != model.Corrupt {
 			failed = err
 		}
 	}
 	return failed
+}
+
+// readOne reads one block of a version from one disk. The error is model.Corrupt if the disk has it damaged.
+func (v *Volume) readOne(ctx context.Context, c int, want disk.Version, i int, from *row, block []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, v.cfg.Timeout)
+	defer cancel()
+	var got [1]uint32
+	err := v.stopIfFenced(v.diskOf(from).Read(ctx, disk.Read{
+		Volume: v.id, Generation: v.gen, Column: uint32(c),
+		Block: layout.FirstBlock(want.Page) + layout.Block(i), Count: 1, Epoch: want.Epoch,
+	}, block, got[:]))
+	if err == nil && sumOf(block) != want.Sums[i] {
+		err = model.Errorf(model.Corrupt, "block %d of page %d on disk %s does not match its checksum", i, want.Page, from.id)
+	}
+	return err
 }
 
 // readElsewhere reads a block that is damaged on the active members from any member that has it whole. It
@@ -209,9 +247,9 @@ func (v *Volume) readElsewhere(ctx context.Context, x layout.Extent, block []byt
 		v.mu.Unlock()
 	}
 	i := x.Start.InPage()
-	all := v.holdings(ctx, x.Column, x.Start.Page())
+	all := v.holdingsOf(ctx, x.Column, x.Start.Page())
 	var want disk.Version // the version that an active member shows
-	for _, h := range all {
+	for _, h := range all.versions {
 		if h.row == bad[0] && h.Epoch <= epoch {
 			want = h.Version
 		}
@@ -293,28 +331,11 @@ func (v *Volume) gather(ctx context.Context, c int, want disk.Version, sources [
 			clear(block)
 			continue
 		}
-		r := disk.Read{
-			Volume: v.id, Generation: v.gen, Column: uint32(c),
-			Block: layout.FirstBlock(want.Page) + layout.Block(i), Count: 1, Epoch: want.Epoch,
-		}
-		if !v.gatherBlock(ctx, r, want.Sums[i], sources, block) {
+		if v.readBlock(ctx, c, want, i, sources, block) != nil {
 			return false
 		}
 	}
 	return true
-}
-
-func (v *Volume) gatherBlock(ctx context.Context, r disk.Read, sum uint32, sources []*row, block []byte) bool {
-	ctx, cancel := context.WithTimeout(ctx, v.cfg.Timeout)
-	defer cancel()
-	for _, from := range sources {
-		var got [1]uint32
-		err := v.stopIfFenced(v.diskOf(from).Read(ctx, r, block, got[:]))
-		if err == nil && sumOf(block) == sum {
-			return true
-		}
-	}
-	return false
 }
 
 func (v *Volume) fetchFrom(ctx context.Context, r *row, c int, want disk.Version, page []byte) error {

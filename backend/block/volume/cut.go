@@ -68,7 +68,7 @@ func cutWithin(ctx context.Context, limit time.Duration, volumes []*Volume,
 	spans := make([]span, len(volumes))
 	for i, v := range volumes {
 		// A shared lock of everything waits for each write in flight, and no later write passes it.
-		spans[i] = span{hi: math.MaxInt64}
+		spans[i] = span{hi: math.MaxInt64, cut: true}
 		if err := v.spans.acquire(hold, &spans[i]); err != nil {
 			if ctx.Err() == nil && errors.Is(err, context.DeadlineExceeded) {
 				if id := v.fullDisk(); id != 0 {
@@ -87,7 +87,7 @@ func cutWithin(ctx context.Context, limit time.Duration, volumes []*Volume,
 
 // decideCut calls commit until the outcome is known; the volumes' writes are held. It repeats a conflict
 // while hold lasts, and a call without a definite answer until there is one. A refusal says nothing about
-// earlier calls: if one of them had no answer, the records decide.
+// earlier calls: if one of them had no answer, it is made void, and the records decide.
 func decideCut(ctx, hold context.Context, volumes []*Volume,
 	commit func(ctx context.Context, recs []model.Volume) ([]model.Volume, error),
 ) error {
@@ -106,7 +106,7 @@ func decideCut(ctx, hold context.Context, volumes []*Volume,
 			return nil
 		case code == model.Conflict && moved && hold.Err() == nil:
 			continue
-		case code != model.Unavailable && code != model.Internal && (!unsure || adoptRecorded(ctx, volumes)):
+		case code != model.Unavailable && code != model.Internal && (!unsure || void(ctx, volumes[0]) && adoptRecorded(ctx, volumes)):
 			return err
 		}
 		if !slices.ContainsFunc(volumes, func(v *Volume) bool { return v.Err() == nil }) {
@@ -118,6 +118,23 @@ func decideCut(ctx, hold context.Context, volumes []*Volume,
 		unsure = true
 		time.Sleep(pause)
 	}
+}
+
+// void makes sure that no earlier proposal of a cut can still be recorded, and reports whether it succeeded. Otherwise a
+// proposal could be recorded after it was refused, as soon as the reason has passed. It names the revisions of all its
+// volumes, so it is enough to raise one of them.
+func void(ctx context.Context, v *Volume) bool {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commitTimeout)
+	defer cancel()
+	proposed := v.known().Revision
+	rec, err := v.cfg.Record.ChangeMembers(ctx, v.id, v.gen, proposed, nil)
+	switch model.CodeOf(err) { //nolint:exhaustive // all others leave it open
+	case "", model.Conflict:
+		return rec.Revision > proposed
+	case model.Fenced, model.NotFound: // the generation in the proposal has ended
+		return true
+	}
+	return false
 }
 
 // adoptRecorded gives volumes their present records, and reports whether all could be read.

@@ -2,9 +2,11 @@ package volume
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"time"
 
+	"drystone.example/drystone/backend/block/disk/disktest"
 	"drystone.example/drystone/backend/model"
 )
 
@@ -141,6 +143,115 @@ func TestCutRefusedAfterItWasRecorded(t *testing.T) {
 			if op.Epoch != 2 {
 				t.Errorf("a write after the cut is of epoch %d", op.Epoch)
 			}
+		}
+		r.close(t, v)
+	})
+}
+
+// While the space of a deleted snapshot is being freed, the next snapshot is made at once, and does not hold the guest's
+// writes back for long. The disks take as long for a write as hard disks do.
+func TestCutBesideATrim(t *testing.T) {
+	for _, delay := range []time.Duration{200 * time.Microsecond, 10 * time.Millisecond, 40 * time.Millisecond} {
+		t.Run(delay.String(), func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				t.Helper()
+				const pages = 2048
+				r := newRig(t, 2, 2, 256<<20, []int{0, 1})
+				for i := range 2 {
+					s := &diskStore{drive: disktest.New(uint64(i+1), 1<<30), tear: func() int { return 0 }}
+					if _, err := s.drive.Format(t.Context(), simCluster); err != nil {
+						t.Fatal(err)
+					}
+					restart(t, s)
+					t.Cleanup(func() { _ = s.close() })
+					s.drive.SetDelay(delay)
+					r.pool.wrap[model.DiskID(i+1)] = s
+				}
+				v := r.open(t)
+				fill := func(tag uint64) {
+					var all sync.WaitGroup
+					for w := range 64 {
+						all.Go(func() {
+							for p := w; p < pages; p += 64 {
+								off := int64(p) * int64(model.PageSize)
+								if err := writeErr(t.Context(), v, off, pattern(blockSize, off, tag)); err != nil {
+									t.Error(err)
+								}
+							}
+						})
+					}
+					all.Wait()
+				}
+				fill(1)
+				r.snapshot(1, v)
+				fill(2)
+				r.deleteSnapshot(1, v)
+				time.Sleep(300 * time.Millisecond)
+
+				var slowest time.Duration
+				stop, ended := make(chan struct{}), make(chan struct{})
+				go func() {
+					defer close(ended)
+					off := int64(pages+100) * int64(model.PageSize)
+					for i := 0; ; i++ {
+						select {
+						case <-stop:
+							return
+						default:
+						}
+						began := time.Now()
+						if err := writeErr(t.Context(), v, off, pattern(blockSize, off, uint64(i))); err != nil {
+							t.Error(err)
+							return
+						}
+						slowest = max(slowest, time.Since(began))
+					}
+				}()
+				began := time.Now()
+				err := Cut(t.Context(), []*Volume{v}, func(context.Context, []model.Volume) ([]model.Volume, error) {
+					r.record.mu.Lock()
+					defer r.record.mu.Unlock()
+					r.record.rec.Epoch++
+					r.record.rec.Revision++
+					return []model.Volume{cloneRecord(r.record.rec)}, nil
+				})
+				took := time.Since(began)
+				close(stop)
+				<-ended
+				t.Logf("the cut took %v, err %v; the slowest write took %v", took, err, slowest)
+				if err != nil || took > time.Second || slowest > time.Second {
+					t.Errorf("a snapshot beside a trim took %v (error: %v), and held a write back for %v", took, err, slowest)
+				}
+				r.close(t, v)
+			})
+		})
+	}
+}
+
+// A cut that had no answer and is refused when it is repeated cannot be recorded any more, even if the reason for the
+// refusal passes. By then, writes have begun in the old epoch.
+func TestRefusedCutIsNotRecordedLater(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		t.Helper()
+		r := newRig(t, 2, 2, 16<<20, []int{0, 1})
+		v := r.open(t)
+		var first []model.Volume // as the first proposal names them, which is still on its way to the record
+		err := Cut(t.Context(), []*Volume{v}, func(_ context.Context, recs []model.Volume) ([]model.Volume, error) {
+			if first != nil {
+				return nil, model.Errorf(model.NoSpace, "the pool is full")
+			}
+			first = recs
+			r.record.mu.Lock()
+			defer r.record.mu.Unlock()
+			r.record.lose = true // so is the answer to the next change of the record
+			return nil, model.Errorf(model.Unavailable, "no answer")
+		})
+		if model.CodeOf(err) != model.NoSpace {
+			t.Errorf("Cut: %v", err)
+		}
+		write(t, v, 0, pattern(4096, 0, 1))
+		if rec := r.record.get(); rec.Revision == first[0].Revision {
+			t.Error("the first proposal can still be recorded, after a write has begun")
 		}
 		r.close(t, v)
 	})

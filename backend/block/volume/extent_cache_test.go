@@ -2,6 +2,7 @@ package volume
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 
 	"drystone.example/drystone/backend/block/disk"
@@ -12,11 +13,11 @@ import (
 type countsLists struct {
 	Disk
 
-	lists *int
+	lists *atomic.Int64
 }
 
 func (c countsLists) List(ctx context.Context, l disk.List) (disk.Listing, error) {
-	*c.lists++
+	c.lists.Add(1)
 	return c.Disk.List(ctx, l)
 }
 
@@ -26,7 +27,7 @@ func TestRunAfterRun(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		t.Helper()
 		r := newRig(t, 2, 2, 16<<20, []int{0, 1}, []int{1, 0})
-		lists := 0
+		var lists atomic.Int64
 		for id, d := range r.disks {
 			r.pool.wrap[id] = countsLists{d, &lists}
 		}
@@ -43,14 +44,14 @@ func TestRunAfterRun(t *testing.T) {
 			}
 			return runs[0]
 		}
-		lists = 0
+		lists.Store(0)
 		for at := int64(0); at < 4<<20-step; at += 4096 {
 			if got, want := run(at), (Run{Length: 4096, Zero: at%step != 0}); got != want {
 				t.Fatalf("the run at %d is %v, want %v", at, got, want)
 			}
 		}
-		if lists > 64 {
-			t.Errorf("%d listings for 1024 runs", lists)
+		if n := lists.Load(); n > 64 {
+			t.Errorf("%d listings for 1024 runs", n)
 		}
 		run(0)
 		write(t, v, 4096, pattern(4096, 0, 2))

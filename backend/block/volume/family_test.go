@@ -4,28 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"drystone.example/drystone/backend/block/disk/disktest"
 	"drystone.example/drystone/backend/model"
 )
-
-// newRealDisk makes a disk on a simulated drive.
-func newRealDisk(t *testing.T, id model.DiskID) *diskStore {
-	t.Helper()
-	s := &diskStore{drive: disktest.New(uint64(id), driveSize), tear: func() int { return 0 }}
-	s.drive.SetDelay(100 * time.Microsecond)
-	if _, err := s.drive.Format(t.Context(), simCluster); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.restart(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := s.close(); err != nil {
-			t.Errorf("close: %v", err)
-		}
-	})
-	return s
-}
 
 // A family is an image and clones of it on the same real disks, each with a holder.
 type family struct {
@@ -135,9 +115,7 @@ func TestCloneIsRebuiltBesideRelatives(t *testing.T) {
 			time.Sleep(20 * time.Millisecond)
 			f.disks[2].crash()
 			time.Sleep(time.Second)
-			if err := f.disks[2].restart(); err != nil {
-				t.Fatal(err)
-			}
+			restart(t, f.disks[2])
 			f.known(f.disks[2])
 		}
 		for i, r := range f.rigs {

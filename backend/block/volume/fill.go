@@ -2,6 +2,7 @@ package volume
 
 import (
 	"context"
+	"errors"
 	"math"
 	"slices"
 	"time"
@@ -37,7 +38,9 @@ type fill struct {
 	missed   uint32                // the lowest page with a write after barrier that was not sent
 	cursor   uint32                // the walk has reached all pages below it
 	ahead    map[uint32]*[4]uint64 // other pages that were reached, 256 to an entry
+	cleared  bool                  // makeRoom has removed the versions that only the member has
 	finished bool
+	sealed   bool // it is finished, and may become active (seal.go)
 	began    time.Time
 	retryAt  time.Time
 }
@@ -125,11 +128,19 @@ func (v *Volume) fillAll(ctx context.Context) {
 			}
 			continue
 		}
-		if err := v.resyncMember(ctx, f); err != nil && ctx.Err() == nil {
+		err := v.resyncMember(ctx, f)
+		if err == nil {
+			v.askForLost(ctx, f.column)
+			err = v.sealFill(ctx, f)
+		}
+		if err != nil && ctx.Err() == nil {
 			v.log.Info("filling interrupted", "volume", v.id, "column", f.column, "disk", f.member.disk, "err", err)
 			v.mu.Lock()
 			f.retryAt = time.Now().Add(fillRetry)
-			v.mu.Unlock()
+			if errors.Is(err, errClosed) && v.holdsUp(f.member.row) {
+				v.refuse(f.column, f.member.disk, err) // the write that waits for the fill would never end
+			}
+			v.unlock()
 		}
 	}
 }
@@ -154,7 +165,7 @@ func (v *Volume) nextFill(now time.Time) (best *fill, wait time.Duration) {
 	for c := range v.columns {
 		col := &v.columns[c]
 		for _, m := range col.members {
-			if !col.served || m.fill == nil || m.fill.finished {
+			if !col.served || m.fill == nil || m.fill.sealed {
 				continue
 			}
 			ready := v.readyAt(col, m)
@@ -184,6 +195,9 @@ func (v *Volume) nextFill(now time.Time) (best *fill, wait time.Duration) {
 // (Rests). That state is limited in time: Disks.Reach returns Failed if the node stays away too long. v.mu is held.
 func (v *Volume) readyAt(col *column, m *member) time.Time {
 	at := m.fill.retryAt
+	if p := v.patience[m.disk]; p != nil {
+		at = later(at, p.until) // it has joined early, only to be read from (lastgood.go)
+	}
 	if !m.cutoff.IsZero() {
 		return at
 	}
@@ -222,7 +236,7 @@ func (v *Volume) alive(f *fill) bool {
 // either side has. If a write touched a stretch and was not sent to the member, resyncMember compares the stretch
 // again. That ends, because copied pages are reached and get all later writes.
 func (v *Volume) resyncMember(ctx context.Context, f *fill) error {
-	for v.current(f) {
+	for v.current(f) && !f.finished {
 		v.mu.Lock()
 		from := f.cursor
 		f.barrier, f.missed = v.number, noPage
@@ -234,12 +248,13 @@ func (v *Volume) resyncMember(ctx context.Context, f *fill) error {
 		if err != nil {
 			return err
 		}
-		group, ctx := errgroup.WithContext(ctx)
-		group.SetLimit(fillWorkers)
-		for _, page := range pages {
-			group.Go(func() error { return v.fillPage(ctx, f, page) })
+		err = v.fillPages(ctx, f, pages, v.equalise)
+		if model.CodeOf(err) == model.NoSpace {
+			if err = v.makeRoom(ctx, f, err); err == nil {
+				continue
+			}
 		}
-		if err := group.Wait(); err != nil {
+		if err != nil {
 			return err
 		}
 		if v.passed(f, to, done) && done {
@@ -259,9 +274,6 @@ func (v *Volume) passed(f *fill, to uint32, done bool) bool {
 	}
 	if f.moveTo(to); done && v.alive(f) {
 		f.finished, f.ahead = true, nil
-		if v.filledBy.IsZero() {
-			v.filledBy, v.wake = time.Now().Add(gatherTime), true
-		}
 	}
 	return true
 }
@@ -343,7 +355,7 @@ func (v *Volume) compare(ctx context.Context, f *fill, from uint32) (pages []uin
 			i, k = i+1, k+1
 		}
 		page := max(a.Page, b.Page)
-		if differs(a, b) && (len(pages) == 0 || pages[len(pages)-1] != page) {
+		if page != disk.SealPage && differs(a, b) && (len(pages) == 0 || pages[len(pages)-1] != page) {
 			pages = append(pages, page)
 		}
 	}
@@ -374,20 +386,35 @@ func (v *Volume) listAny(ctx context.Context, c int, l disk.List) (disk.Listing,
 	return disk.Listing{}, err
 }
 
-// fillPage makes one page of a joining member equal to that of the active ones. Then it pauses to keep to the fill
-// rate.
-func (v *Volume) fillPage(ctx context.Context, f *fill, page uint32) error {
+// A fillStep does something for one page of a joining member. The page is locked by the caller. A fillStep returns how
+// many bytes it has copied or read.
+type fillStep func(ctx context.Context, f *fill, page uint32) (model.Bytes, error)
+
+// fillPages does a step for several pages at a time.
+func (v *Volume) fillPages(ctx context.Context, f *fill, pages []uint32, do fillStep) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(fillWorkers)
+	for _, page := range pages {
+		group.Go(func() error { return v.fillPage(ctx, f, page, do) })
+	}
+	return group.Wait()
+}
+
+// fillPage does a step for one page. Then it pauses to keep to the fill rate.
+func (v *Volume) fillPage(ctx context.Context, f *fill, page uint32, do fillStep) error {
+	if err := ctx.Err(); err != nil {
+		return err // another page has failed
+	}
 	began := time.Now()
-	copied, err := v.fillLocked(ctx, f, page)
+	copied, err := v.fillLocked(ctx, f, page, do)
 	if err != nil || copied == 0 {
 		return err
 	}
 	return v.throttle(ctx, copied, time.Since(began))
 }
 
-// fillLocked makes one page equal, under its lock. A write that waits for room lends its own lock
-// (full.go).
-func (v *Volume) fillLocked(ctx context.Context, f *fill, page uint32) (model.Bytes, error) {
+// fillLocked does a step under the lock of its page. A write that waits for room lends its own lock (full.go).
+func (v *Volume) fillLocked(ctx context.Context, f *fill, page uint32, do fillStep) (model.Bytes, error) {
 	s := v.pageSpan(f.column, page)
 	s.use, s.column = filling, f.column
 	soon, cancel := context.WithTimeout(ctx, v.cfg.Timeout)
@@ -396,10 +423,10 @@ func (v *Volume) fillLocked(ctx context.Context, f *fill, page uint32) (model.By
 		return 0, err
 	}
 	defer v.spans.release(&s)
-	return v.equalise(ctx, f, page)
+	return do(ctx, f, page)
 }
 
-// equalise does the work of fillLocked; the page is locked by the caller. It returns how many bytes it copied.
+// equalise is the fillStep that makes a page equal to that of the active members.
 func (v *Volume) equalise(ctx context.Context, f *fill, page uint32) (copied model.Bytes, err error) {
 	v.mu.Lock()
 	skip := !v.alive(f) || f.has(page)
@@ -434,11 +461,6 @@ func (v *Volume) equalise(ctx context.Context, f *fill, page uint32) (copied mod
 			copied += model.Bytes(popcount(from.Mask)) * model.BlockSize
 		}
 		if err != nil {
-			if model.CodeOf(err) == model.NoSpace {
-				v.mu.Lock()
-				v.refuse(f.column, f.member.disk, err)
-				v.unlock()
-			}
 			return copied, err
 		}
 	}

@@ -22,6 +22,7 @@ const (
 // A patience says how long a disk is left out after its members were dropped.
 type patience struct {
 	until time.Time
+	early time.Time // when its members last joined again before until (lastgood.go)
 	wait  time.Duration
 	slow  []time.Time // when they were dropped for being slow, within the last hour
 	why   Slow        // why it was last dropped as slow
@@ -63,10 +64,12 @@ func (v *Volume) tick(now time.Time) time.Duration {
 			next = d
 		}
 	}
+	var rows, resumed []*row
 	for _, r := range v.rows {
-		v.watchRow(r, now, soon)
+		if v.watchRow(r, now, soon) {
+			resumed = append(resumed, r)
+		}
 	}
-	var rows []*row
 	if len(v.held) > 0 {
 		if rows = v.resendHeldGroups(now); len(v.held) > 0 {
 			soon(roomEvery)
@@ -94,6 +97,9 @@ func (v *Volume) tick(now time.Time) time.Duration {
 	}
 	v.watched = next > 0
 	v.pump(rows)
+	for _, r := range resumed {
+		v.resume(r)
+	}
 	if slow {
 		v.locate()
 	}
@@ -103,29 +109,35 @@ func (v *Volume) tick(now time.Time) time.Duration {
 	return next
 }
 
-// watchRow resumes a broken row when that is due, and has a disk dropped if its answer is overdue. For a broken row, it
-// calls soon with the time until the next check. v.mu is held.
-func (v *Volume) watchRow(r *row, now time.Time, soon func(time.Duration)) {
+// watchRow has a disk dropped if its answer is overdue. It reports whether a broken row is to be resumed now. For a
+// broken row, it also calls soon with the time until the next check. v.mu is held.
+func (v *Volume) watchRow(r *row, now time.Time, soon func(time.Duration)) (resume bool) {
 	if r.state == broken && r.quiet() {
-		if wait := r.retryAt.Sub(now); wait > 0 {
-			soon(wait)
-		} else {
-			r.retryAt = now.Add(resendMax) // no second resume before then
-			soon(resendMax)
-			v.work.Go(func() { v.resume(r) })
+		wait := r.retryAt.Sub(now)
+		if resume = wait <= 0; resume {
+			wait = resendMax // in case it cannot be sent yet
 		}
+		soon(wait)
+	}
+	if !r.stuck.IsZero() {
+		soon(weighEvery)
+	}
+	silent := time.Duration(0)
+	if r.first != nil {
+		silent = now.Sub(r.silentSince())
 	}
 	switch {
-	case r.first != nil && now.Sub(r.first.queued) >= v.cfg.Timeout:
+	case silent >= v.cfg.Timeout:
 		if r.failure == nil {
 			r.fail(model.Errorf(model.Unavailable, "disk %s has not answered for %s", r.id, v.cfg.Timeout))
 		}
 		v.change = true // asks again, because plan may have postponed the drop
-	case r.first != nil && now.Sub(r.first.queued) >= v.cfg.Timeout/2:
+	case silent >= v.cfg.Timeout/2:
 		v.change = true // gives runMemberUpdates time to find out which other members are alive
 	case r.failure != nil:
 		v.change = true
 	}
+	return resume
 }
 
 // mark tells all members the watermark; v.mu is held.
@@ -233,7 +245,14 @@ func (v *Volume) maintainMembers(ids []model.DiskID, now time.Time) {
 // short reports whether a column has fewer members that stay or join than it should have copies.
 func (v *Volume) short() bool {
 	for c := range v.columns {
-		if col := &v.columns[c]; col.staying()+col.count(model.Joining) < v.rec.Copies {
+		col := &v.columns[c]
+		n := col.staying() + col.count(model.Joining)
+		for _, m := range col.members {
+			if m.state == model.Joining && v.paused(m.disk) {
+				n--
+			}
+		}
+		if n < v.rec.Copies {
 			return true
 		}
 	}

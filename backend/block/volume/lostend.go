@@ -1,27 +1,40 @@
 package volume
 
 import (
-	"context"
+	"errors"
 	"slices"
-	"sync"
-
-	"golang.org/x/sync/errgroup"
+	"time"
 
 	"drystone.example/drystone/backend/block/disk"
-	"drystone.example/drystone/backend/block/layout"
 	"drystone.example/drystone/backend/model"
 )
 
-// lostEnds returns the columns where an active member has lost writes it had confirmed, because the end of
-// its journal was damaged or never written.
+// Members whose disks have lost the end of their journal, because it was damaged or never written.
 //
-// Invariant: an active member has everything that is settled in its column, and applies its messages in
-// order. So it has lost something only if another member has settled a message beyond the last one that it
-// has. A power loss alone never looks like that, because settled writes were durable on both.
-func (t *takeover) lostEnds(among []int) (columns []int) {
+// Invariant: an active member has everything that is settled in its column, and applies its messages in order. So it
+// has lost something only if another member has settled a message beyond the last one that it has. A power loss alone
+// never looks like that, because settled writes were durable on both.
+//
+// Such a member is dropped before its column is served, and is filled again when it returns. Nothing is lost by that:
+// the member that knows the newest settled message has all earlier ones.
+//
+// A disk cannot know that it has lost something. If it was opened after a crash, it is in doubt until all other active
+// members of the column have promised, or a while has passed. Until then, none of them is dropped for its sake.
+
+// doubtFor is a number of timeouts: how long a takeover waits for the other active members of a column if all that have
+// promised are in doubt. After a power failure, nodes start at different times.
+const doubtFor = 10
+
+var errLostEnd = model.Errorf(model.Corrupt, "the disk has lost writes that it had confirmed")
+
+// dropLostEnds asks for the members to be dropped that have lost the end of their journal. It reports whether there are
+// any. All active members of the columns have promised.
+func (t *takeover) dropLostEnds(among []int) (found bool) {
 	v := t.v
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	v.mu.Lock()
-	defer v.mu.Unlock()
+	defer v.unlock()
 	newest := make([]model.Stamp, len(v.columns))
 	for id, p := range t.promises {
 		for _, s := range p.Settled {
@@ -31,40 +44,43 @@ func (t *takeover) lostEnds(among []int) (columns []int) {
 		}
 	}
 	for _, c := range among {
-		for id, p := range t.promises {
-			if p.Applied != nil && newest[c].After(*p.Applied) && v.columns[c].promised(id) {
-				v.log.Warn("a disk has lost writes that it had confirmed: its copy is compared",
-					"volume", v.id, "disk", id, "column", c, "has", *p.Applied, "settled", newest[c])
-				columns, t.lost[c] = append(columns, c), append(t.lost[c], id)
+		col := &v.columns[c]
+		var lost []*member
+		whole := false
+		for _, m := range col.members {
+			if !col.promised(m.disk) {
+				continue
+			}
+			has := t.promises[m.disk].Applied
+			if has != nil && newest[c].After(*has) {
+				lost = append(lost, m)
+				m.has = has
+				continue
+			}
+			m.doubt, whole = time.Time{}, true
+			if has != nil && has.After(col.had) {
+				col.had = *has
+			}
+			if errors.Is(m.refused, errLostEnd) {
+				m.refused = nil
 			}
 		}
-	}
-	return slices.Compact(columns)
-}
-
-// removed returns the rows of the disks that still have a version which was removed. They have lost the end of their
-// journal, and with it the removal; no other member has the version.
-//
-// Invariant: a disk that has lost nothing has everything that is settled, removals included. A
-// version that such disks lack was removed, or its write was never acknowledged.
-func (t *takeover) removed(column int, rows []*row, have []disk.Version) (from []*row) {
-	whole := 0
-	for i, r := range rows {
-		switch {
-		case slices.Contains(t.lost[column], r.id):
-			if !have[i].Stamp.IsZero() {
-				from = append(from, r)
+		for _, m := range lost {
+			if !whole {
+				m.doubt = time.Time{} // no other member has more
+				continue
 			}
-		case !have[i].Stamp.IsZero():
-			return nil
-		default:
-			whole++
+			if !errors.Is(m.refused, errLostEnd) {
+				v.log.Error("a disk has lost writes that it had confirmed, and is filled again",
+					"volume", v.id, "disk", m.disk, "column", c, "has", *m.has, "settled", newest[c])
+			}
+			if m.doubt.IsZero() { // so no other member is dropped for its sake
+				m.doubt = time.Now()
+			}
+			m.refused, v.change, found = errLostEnd, true, true
 		}
 	}
-	if whole == 0 {
-		return nil
-	}
-	return from
+	return found
 }
 
 // promised reports whether a disk is an active member that has promised.
@@ -73,67 +89,29 @@ func (c *column) promised(id model.DiskID) bool {
 	return m != nil && m.state == model.Active && m.row != nil
 }
 
-// lostPages returns the pages in which the active members of these columns differ.
-func (t *takeover) lostPages(ctx context.Context, columns []int) (out []pageKey, err error) {
-	v := t.v
-	v.mu.Lock()
-	end := layout.Pages(len(v.columns), v.rec.Size)
-	v.mu.Unlock()
-	var mu sync.Mutex
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(rollWorkers)
-	look := func(l disk.List) {
-		group.Go(func() error {
-			return t.retryUntilComplete(ctx, "compare its copies", func() error {
-				pages, err := v.differing(ctx, l)
-				mu.Lock()
-				defer mu.Unlock()
-				for _, page := range pages {
-					out = append(out, pageKey{int(l.Column), page})
-				}
-				return err
-			})
-		})
-	}
-	for _, c := range columns {
-		for from := uint32(0); from < end; from += bucketPages {
-			look(disk.List{Column: uint32(c), From: from, To: min(from+bucketPages, end)})
+// endDoubts stops waiting for the other members of columns where all that have promised have been in doubt for long;
+// v.mu is held.
+func (v *Volume) endDoubts(now time.Time) {
+	for c := range v.columns {
+		for _, m := range v.columns[c].members {
+			if !m.doubt.IsZero() && now.Sub(m.doubt) >= doubtFor*v.cfg.Timeout {
+				v.log.Warn("a column is served without a member that may have newer data",
+					"volume", v.id, "column", c, "disk", m.disk)
+				m.doubt, v.change = time.Time{}, true
+			}
 		}
-		look(disk.List{Column: uint32(c), From: end}) // pages of snapshots that are larger than the volume
 	}
-	return out, group.Wait()
 }
 
-// differing returns the pages of a stretch where the active members differ. All of them have to answer.
-func (v *Volume) differing(ctx context.Context, l disk.List) ([]uint32, error) {
-	rows := v.promisedRows(int(l.Column))
-	l.Volume, l.Generation = v.id, v.gen
-	var first disk.Digest
-	same := true
-	for i, r := range rows {
-		d, err := v.digest(ctx, r, l)
-		if err != nil {
-			v.suspect(r, err)
-			return nil, err
+// warnOfNewer logs an error if a returning disk has settled writes that no active member had when the column was taken
+// over. The returning member gets the older data, so these writes are lost.
+func (v *Volume) warnOfNewer(id model.DiskID, p disk.Promise, columns []int) {
+	for _, s := range p.Settled {
+		c := int(s.Column)
+		if !slices.Contains(columns, c) || s.Stamp.Generation >= v.gen || v.columns[c].had.IsZero() || !s.Stamp.After(v.columns[c].had) {
+			continue
 		}
-		if i == 0 {
-			first = d
-		}
-		same = same && d == first
+		v.log.Error("acknowledged writes are lost: a disk that returns has newer data than the disks that were there",
+			"volume", v.id, "column", c, "disk", id, "settled", s.Stamp, "used", v.columns[c].had)
 	}
-	if same {
-		return nil, nil
-	}
-	return v.narrow(ctx, rows, l)
-}
-
-// allEpochs returns each epoch in which at least one member has a version, oldest first.
-func allEpochs(held []map[model.Epoch]disk.Version) (out []model.Epoch) {
-	for _, versions := range held {
-		for e := range versions {
-			out = append(out, e)
-		}
-	}
-	slices.Sort(out)
-	return slices.Compact(out)
 }

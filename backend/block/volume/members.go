@@ -13,8 +13,14 @@ type column struct {
 	members []*member
 	pinned  bool // reads stay with the first member that is well
 
+	// While a block is damaged on the active members (lastgood.go):
+	recalled time.Time // since when other members are awaited; zero: all that are in reach can be read
+	silent   time.Time // since when another member has not said whether it has the block; zero: all have
+	lost     []uint32  // pages with blocks that were given up
+
 	served bool        // the column was taken over; until then, requests to it wait
 	told   model.Stamp // until the column is served: the highest watermark that an active member reported
+	had    model.Stamp // the last message that an active member had when the column was taken over; zero: not known
 }
 
 // A member is a disk's part in a column. disk never changes; Volume.mu guards the rest.
@@ -30,6 +36,10 @@ type member struct {
 	// room.
 	refused error
 	returns bool // it is stale, and is to join again because its disk is in reach
+
+	// During a takeover (lostend.go):
+	doubt time.Time    // since when its disk has been in doubt; zero: it is not
+	has   *model.Stamp // the last message that the disk has, if it has lost later ones
 }
 
 func newMember(m model.Member) *member {

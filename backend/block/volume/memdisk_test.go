@@ -235,7 +235,7 @@ func (v *memVolume) fits(op *disk.Op) bool {
 		}
 		return true
 	case disk.Copy:
-		return v.versions[memKey{op.Column, op.Page, op.Version.Epoch}] != nil
+		return op.Version.Mask == 0 || v.versions[memKey{op.Column, op.Page, op.Version.Epoch}] != nil
 	case disk.Discard, disk.Remove, disk.Mark:
 	}
 	return true

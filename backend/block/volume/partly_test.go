@@ -2,6 +2,7 @@ package volume
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -107,7 +108,11 @@ func TestHalfWritesOfALateColumn(t *testing.T) {
 		g[2].close() // disk 2 promises, but ops do not reach it
 		r.up(1)
 		r.up(2)
-		eventually(t, "disk 1 is active in column 2", time.Minute, func() bool { return r.state(2, 1).State == model.Active })
+		eventually(t, "disk 1 is filled in column 2", time.Minute, func() bool {
+			return slices.ContainsFunc(v.Status().Columns[2].Members, func(m MemberStatus) bool {
+				return m.Disk == 1 && m.Fill.Total > 0 && m.Fill.Done == m.Fill.Total
+			})
+		})
 		write(t, v, unitOf(v, 2, 0), pattern(4096, 0, 3))
 		if v.TakenOver() == nil || r.state(0, 2).State != model.Active {
 			t.Fatal("column 0 was taken over too early; the test proves nothing")

@@ -34,10 +34,15 @@ func (v *Volume) obtainPromise(m *member) {
 
 // promise asks a disk to promise for the columns it joined, and begins a row unless the disk has one.
 func (v *Volume) promise(id model.DiskID, r *row, last uint64, columns []int) {
+	var p disk.Promise
 	d, local, err := v.cfg.Disks.Disk(id)
 	if err == nil {
 		ctx, cancel := context.WithTimeout(v.ctx, v.cfg.Timeout)
-		_, err = d.Prepare(ctx, disk.Prepare{Volume: v.id, Generation: v.gen, Last: last})
+		ask := disk.Prepare{Volume: v.id, Generation: v.gen, Last: last}
+		if r != nil {
+			ask.After = disk.AfterAll // a disk that has lost its promise must not begin again in its other columns
+		}
+		p, err = d.Prepare(ctx, ask)
 		cancel()
 	}
 	v.mu.Lock()
@@ -53,6 +58,7 @@ func (v *Volume) promise(id model.DiskID, r *row, last uint64, columns []int) {
 	if v.rows[id] != r || r != nil && (r.state != live || r.failure != nil) {
 		return // the row ended meanwhile, and the member with it
 	}
+	v.warnOfNewer(id, p, columns)
 	for _, c := range columns {
 		m := v.columns[c].member(id)
 		if m == nil || m.state != model.Joining || m.row != nil {

@@ -22,6 +22,10 @@ var (
 // A spanUse is the purpose of a lock. Guest requests are fair: none overtakes a waiting span that it conflicts with.
 // The holder's own work has few workers, and each locks one page. So its spans do not count against maxHeld. They
 // overtake waiting guest requests, because these may wait for a lent span.
+//
+// Invariant: the holder's own work begins no new page while a cut waits, except for fills, which do not hold a cut up.
+// Otherwise a cut would wait until all pages are done, and all writes would wait behind the cut. A cut that waits for a
+// lent span gives up soon, so the work that frees room for that span goes on.
 type spanUse uint8
 
 const (
@@ -35,6 +39,7 @@ const (
 type span struct {
 	lo, hi     int64 // bytes
 	exclusive  bool
+	cut        bool // it locks everything for a cut
 	use        spanUse
 	column     int           // of a filling span
 	lent       bool          // of a write that waits for room: nothing of it is in flight
@@ -116,6 +121,16 @@ func (l *spanList) remove(s *span) {
 func (l *spanList) blocked(s, stop *span) bool {
 	for o := l.first; o != stop; o = o.next {
 		if s.conflicts(o) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasCut reports whether a span before stop is a cut's.
+func (l *spanList) hasCut(stop *span) bool {
+	for o := l.first; o != stop; o = o.next {
+		if o.cut {
 			return true
 		}
 	}
@@ -261,7 +276,17 @@ func (r *ranges) grant() {
 
 // free reports whether s may be locked. Waiting spans before stop came earlier than s. r.mu is held.
 func (r *ranges) free(s, stop *span) bool {
-	return !r.held.full(s) && !r.held.blocked(s, nil) && (s.use != ofGuest || !r.waiting.blocked(s, stop))
+	if r.held.full(s) || r.held.blocked(s, nil) {
+		return false
+	}
+	switch s.use {
+	case filling:
+		return true
+	case inner:
+		return !r.waiting.hasCut(stop)
+	case ofGuest:
+	}
+	return !r.waiting.blocked(s, stop)
 }
 
 // close refuses new spans and returns a channel that is closed when the last one is gone.

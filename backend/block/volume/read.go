@@ -2,6 +2,7 @@ package volume
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -12,8 +13,14 @@ import (
 	"drystone.example/drystone/backend/model"
 )
 
-// readRetry is how long a read waits when no active member of a column answers.
-const readRetry = 100 * time.Millisecond
+const (
+	// readPatience is how long a read waits for one member before it asks another one. If no member answers, it asks
+	// all of them again. Then it waits for each of them as long as it has waited in total. So it gets an answer from a
+	// disk that needs minutes for each request, if there is no other copy.
+	readPatience = time.Second
+	// readRetry is how long a read waits before it asks all members again.
+	readRetry = 100 * time.Millisecond
+)
 
 // A reading holds the memory that one read needs. It is reused.
 type reading struct {
@@ -23,7 +30,8 @@ type reading struct {
 }
 
 // ReadAt fills p with the data at off. Offset and length are multiples of model.SectorSize. Whole blocks are read
-// without a copy if p is aligned to iobuf.Align.
+// without an additional copy if p is aligned to iobuf.Align. After ReadAt has returned, nothing writes to p any more. If
+// ctx ends first, ReadAt returns after readPatience at the latest.
 func (v *Volume) ReadAt(ctx context.Context, p []byte, off int64) error {
 	if err := v.within(off, int64(len(p))); err != nil {
 		return err
@@ -133,6 +141,7 @@ func (v *Volume) readInto(ctx context.Context, p []byte, off int64, rd *reading)
 type reader struct {
 	row   *row
 	disk  Disk
+	local bool
 	epoch model.Epoch
 }
 
@@ -146,6 +155,7 @@ func (v *Volume) readExtent(
 	}
 	var bad, silent []*row
 	var damage error
+	began, patience := time.Now(), readPatience
 	for {
 		rd, err := v.choose(x.Column, bad, silent)
 		switch {
@@ -154,7 +164,7 @@ func (v *Volume) readExtent(
 		case rd.row == nil && len(silent) == 0:
 			return v.readEach(ctx, x, p, sums, epoch, bad, damage)
 		case rd.row == nil: // all members were asked: ask the silent ones again after a pause
-			silent = nil
+			silent, patience = nil, max(readPatience, time.Since(began))
 			select {
 			case <-time.After(readRetry):
 			case <-v.done:
@@ -167,7 +177,7 @@ func (v *Volume) readExtent(
 		if epoch != 0 {
 			rd.epoch = epoch
 		}
-		err = v.readFrom(ctx, &rd, x, p, sums)
+		err = v.readFrom(ctx, patience, &rd, x, p, sums)
 		switch {
 		case err == nil:
 			for _, r := range bad {
@@ -257,12 +267,12 @@ func (v *Volume) choose(c int, bad, silent []*row) (best reader, err error) {
 			if now.IsZero() {
 				now = time.Now()
 			}
-			if r.state != live || r.failure != nil || now.Before(r.shunned) {
+			if r.state != live || r.failure != nil || !r.stuck.IsZero() || now.Before(r.shunned) {
 				s += 1 << 20
 			}
 		}
 		if best.row == nil || s < score {
-			best, score = reader{r, r.disk, v.rec.Epoch}, s
+			best, score = reader{r, r.disk, r.local, v.rec.Epoch}, s
 		}
 	}
 	if best.row != nil {
@@ -280,21 +290,27 @@ func contains(list []*row, r *row) bool {
 	return false
 }
 
-func (v *Volume) readFrom(ctx context.Context, rd *reader, x layout.Extent, p []byte, sums []uint32) error {
-	if !rd.row.local { // a local disk reports its failure without a timeout
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, v.cfg.Timeout)
-		defer cancel()
-	}
+// readFrom asks one member, and gives up after the given time.
+func (v *Volume) readFrom(ctx context.Context, patience time.Duration, rd *reader, x layout.Extent,
+	p []byte, sums []uint32,
+) error {
 	began := time.Now()
-	err := rd.disk.Read(ctx, disk.Read{
+	ctx, cancel := v.limit(ctx, patience, began)
+	defer cancel()
+	q := disk.Read{
 		Volume: v.id, Generation: v.gen, Column: uint32(x.Column),
 		Block: x.Start, Count: x.Count, Epoch: rd.epoch,
-	}, p, sums)
+	}
+	err := rd.disk.Read(ctx, q, p, sums)
 	now := time.Now()
 	v.mu.Lock()
-	if rd.row.reading--; err == nil {
+	rd.row.reading--
+	switch {
+	case err == nil:
 		rd.row.readIn(now, now.Sub(began))
+	case errors.Is(ctx.Err(), context.DeadlineExceeded) && rd.row.stuck.IsZero() && v.err == nil:
+		rd.row.stuck = began
+		v.work.Go(func() { v.readStuck(rd.row, rd.disk, q) })
 	}
 	still := v.columns[x.Column].reads(rd.row)
 	v.unlock()
@@ -303,6 +319,9 @@ func (v *Volume) readFrom(ctx context.Context, rd *reader, x layout.Extent, p []
 	}
 	if !still {
 		return model.Errorf(model.Unavailable, "disk %s is no active member any more", rd.row.id)
+	}
+	if rd.local {
+		return nil // the disk has verified the sums in the memory of this process
 	}
 	for i, want := range sums {
 		block := p[i*blockSize : (i+1)*blockSize]
@@ -314,6 +333,54 @@ func (v *Volume) readFrom(ctx context.Context, rd *reader, x layout.Extent, p []
 		}
 	}
 	return nil
+}
+
+// limit returns the context of a read that asks one member. It ends with the volume too, so that Close never waits for
+// a disk.
+func (v *Volume) limit(ctx context.Context, patience time.Duration, now time.Time) (context.Context, func()) {
+	if patience == readPatience {
+		return v.soon(now), func() {}
+	}
+	limited, cancel := context.WithTimeout(v.ctx, patience)
+	stop := context.AfterFunc(ctx, cancel)
+	return limited, func() {
+		stop()
+		cancel()
+	}
+}
+
+// A deadline is a context that many reads share.
+type deadline struct {
+	ctx   context.Context //nolint:containedctx // ends by itself
+	until time.Time       // reads that begin later need another one
+}
+
+// soon returns a context that ends readPatience after now, or up to a quarter later. Reads that begin at nearly the same
+// time share it, because to make a context takes longer than all other work of the holder for a read.
+func (v *Volume) soon(now time.Time) context.Context {
+	if d := v.deadline.Load(); d != nil && now.Before(d.until) {
+		return d.ctx
+	}
+	const shared = readPatience / 4
+	ctx, cancel := context.WithTimeout(v.ctx, readPatience+shared)
+	context.AfterFunc(ctx, cancel) // reads use it until its time is over
+	v.deadline.Store(&deadline{ctx, now.Add(shared)})
+	return ctx
+}
+
+// readStuck repeats a read that a disk did not answer in time, and waits for its end. Until then, all reads avoid the
+// disk. Otherwise one of them would have to wait each time to find out whether the disk answers again.
+func (v *Volume) readStuck(r *row, d Disk, q disk.Read) {
+	buf := iobuf.Get(q.Count * blockSize)
+	defer buf.Release()
+	err := d.Read(v.ctx, q, buf.Bytes, make([]uint32, q.Count))
+	now := time.Now()
+	v.mu.Lock()
+	if err == nil {
+		r.readIn(now, now.Sub(r.stuck))
+	}
+	r.stuck = time.Time{}
+	v.unlock()
 }
 
 // sumOfZeros is the sum of a block of zeros.

@@ -112,7 +112,7 @@ func (v *Volume) repairPage(ctx context.Context, k pageKey, bad *row) (repaired 
 	switch {
 	case !member:
 		return 0, nil
-	case len(sources) == 0 && !v.joined(k.column):
+	case len(sources) == 0 && !v.hasOthers(k.column):
 		return 0, model.Errorf(model.Unavailable, "no other disk has column %d now", k.column)
 	}
 	mine, err := v.listPage(ctx, bad, k.column, k.page)
@@ -184,10 +184,15 @@ func (v *Volume) repairVersion(ctx context.Context, k pageKey, mine, theirs disk
 func (v *Volume) salvage(ctx context.Context, c int, want disk.Version, all []*row, bad *row) (whole bool, err error) {
 	buf := iobuf.Get(blockSize)
 	defer buf.Release()
-	have := v.holdings(ctx, c, want.Page)
+	have := v.holdingsOf(ctx, c, want.Page)
 	for i := range want.Sums {
-		if want.Mask>>i&1 == 0 || model.CodeOf(v.readBlock(ctx, c, want, i, []*row{bad}, buf.Bytes)) != model.Corrupt {
+		if want.Mask>>i&1 == 0 {
 			continue
+		}
+		if err := v.readOne(ctx, c, want, i, bad, buf.Bytes); err == nil {
+			continue
+		} else if model.CodeOf(err) != model.Corrupt {
+			return false, err
 		}
 		if v.readBlock(ctx, c, want, i, all, buf.Bytes) == nil || v.readBySum(ctx, c, want, i, have, buf.Bytes) {
 			lost, err := v.copyLost(ctx, c, want, all, []*row{bad})
@@ -197,9 +202,11 @@ func (v *Volume) salvage(ctx context.Context, c int, want disk.Version, all []*r
 	return false, nil
 }
 
-// joined reports whether a column has a member that is being filled.
-func (v *Volume) joined(c int) bool {
+// hasOthers reports whether a column has members in reach that are not active. They may have good copies.
+func (v *Volume) hasOthers(c int) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return slices.ContainsFunc(v.columns[c].members, func(m *member) bool { return m.fill != nil })
+	return slices.ContainsFunc(v.columns[c].members, func(m *member) bool {
+		return m.fill != nil || m.state == model.Stale && v.cfg.Disks.Reach(m.disk) == Up
+	})
 }

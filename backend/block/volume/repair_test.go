@@ -338,3 +338,25 @@ func TestFillPastLostBlocks(t *testing.T) {
 		r.wantSame(t)
 	})
 }
+
+// A page is damaged on both members, and one of them stops answering during its repair. The repair fails, but it does
+// not say that the page is lost.
+func TestRepairOfASilentDisk(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		t.Helper()
+		r := newRig(t, 2, 2, 4<<20, []int{0, 1})
+		silent := &muteDisk{memDisk: r.disks[2]}
+		r.pool.wrap[2] = silent
+		v := r.open(t)
+		defer r.close(t, v)
+		write(t, v, 0, pattern(65536, 0, 1))
+		for _, id := range r.order {
+			r.disks[id].rot(0, 0, 1<<3)
+		}
+		silent.mute.Store(true)
+		if _, err := v.Repair(t.Context(), 0, 0, 2); err == nil || model.CodeOf(err) == model.Corrupt {
+			t.Errorf("Repair: %v, want unavailable", err)
+		}
+		silent.mute.Store(false)
+	})
+}

@@ -94,7 +94,7 @@ func (v *Volume) restore(ctx context.Context, r model.Revert, j *job, c int, pag
 		rows := v.activeRows(c)
 		err := v.fetch(ctx, c, then, rows, buf.Bytes)
 		if model.CodeOf(err) == model.Corrupt { // the other blocks can still be reverted
-			lost, _, err = v.assemble(ctx, c, then, rows, buf.Bytes)
+			lost, _, err = v.assemble(ctx, c, then, rows, nil, buf.Bytes)
 		}
 		if err != nil {
 			buf.Release()

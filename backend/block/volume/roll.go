@@ -18,39 +18,57 @@ import (
 const rollWorkers = 8
 
 // rollForward makes the active members of some columns equal. It looks at each version that one of them lists as
-// uncertain, and at each page where one of them has lost a confirmed write.
+// uncertain. Then it seals the columns.
 func (t *takeover) rollForward(ctx context.Context, columns []int) error {
-	lost, err := t.lostPages(ctx, t.lostEnds(columns))
-	if err != nil {
-		return err
-	}
-	pages := t.pages(columns, lost)
-	group, ctx := errgroup.WithContext(ctx)
+	pages := t.pages(columns)
+	group, all := errgroup.WithContext(ctx)
 	group.SetLimit(rollWorkers)
 	for _, p := range pages {
-		group.Go(func() error { return t.rollPage(ctx, p) })
+		group.Go(func() error { return t.rollPage(all, p) })
 	}
-	err = group.Wait()
-	if n := len(pages); n > 0 && err == nil {
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	if n := len(pages); n > 0 {
 		t.v.log.Info("copies made equal in a takeover", "volume", t.v.id, "generation", t.v.gen, "pages", n)
 	}
-	return err
+	return t.retryUntilComplete(ctx, "seal its columns", func() error {
+		return t.v.seal(ctx, t.toSeal(columns))
+	})
 }
 
-// A rolledPage is a page with uncertain versions, or one where an active member has lost a confirmed write.
+// toSeal returns the columns to seal. Those with uncertain versions are sealed even if nothing was copied now: an earlier
+// takeover may have copied them and died before its seal.
+func (t *takeover) toSeal(among []int) (columns []int) {
+	if t.v.known().Origin.Volume != 0 {
+		return among
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, p := range t.promises {
+		for i := range p.Uncertain {
+			c := int(p.Uncertain[i].Column)
+			if n := len(columns); (n == 0 || columns[n-1] != c) && slices.Contains(among, c) {
+				columns = append(columns, c)
+			}
+		}
+	}
+	slices.Sort(columns)
+	return slices.Compact(columns)
+}
+
+// A rolledPage is a page with uncertain versions.
 type rolledPage struct {
 	pageKey
 	epochs []model.Epoch
-	lost   bool // all epochs are made equal
 	// open holds the epochs whose version every active member lists as uncertain. So no member knows
 	// whether the last change to that version was acknowledged.
 	open map[model.Epoch]bool
 	held []map[model.Epoch]disk.Version // the versions of the page on each row, by epoch
 }
 
-// pages returns the pages to make equal: the lost ones, and those that active members list, unless all of
-// them list the same.
-func (t *takeover) pages(columns []int, lost []pageKey) []rolledPage {
+// pages returns the pages to make equal, in order: those that active members list, unless all of them list the same.
+func (t *takeover) pages(columns []int) []rolledPage {
 	v := t.v
 	type key struct {
 		pageKey
@@ -61,13 +79,15 @@ func (t *takeover) pages(columns []int, lost []pageKey) []rolledPage {
 		members int
 		differ  bool
 	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	union := map[key]*seen{}
 	for id, p := range t.promises {
 		for i := range p.Uncertain {
 			u := &p.Uncertain[i]
-			if !slices.Contains(columns, int(u.Column)) {
+			if u.Page == disk.SealPage || !slices.Contains(columns, int(u.Column)) {
 				continue
 			}
 			m := v.columns[u.Column].member(id)
@@ -85,9 +105,6 @@ func (t *takeover) pages(columns []int, lost []pageKey) []rolledPage {
 		}
 	}
 	byPage := map[pageKey]*rolledPage{}
-	for _, k := range lost {
-		byPage[k] = &rolledPage{pageKey: k, lost: true, open: map[model.Epoch]bool{}}
-	}
 	for k, s := range union {
 		all := s.members == v.columns[k.column].count(model.Active)
 		if all && !s.differ {
@@ -152,21 +169,10 @@ func (t *takeover) rollOnce(ctx context.Context, p rolledPage) error {
 		}
 	}
 	p.held = held
-	if p.lost {
-		p.epochs = allEpochs(held)
-	}
-	for _, e := range p.epochs {
+	for _, e := range slices.Backward(p.epochs) { // a newer version may hide older ones
 		have := make([]disk.Version, len(rows))
 		for i := range rows {
 			have[i] = held[i][e]
-		}
-		if from := t.removed(p.column, rows, have); p.lost && len(from) > 0 {
-			for _, r := range from {
-				if err := v.removeVersion(ctx, p.column, p.page, e, r); err != nil {
-					return err
-				}
-			}
-			continue
 		}
 		if err := t.rollEpoch(ctx, p, e, rows, have); err != nil {
 			return err
@@ -186,13 +192,7 @@ func (t *takeover) rollOnce(ctx context.Context, p rolledPage) error {
 func (t *takeover) rollEpoch(ctx context.Context, p rolledPage, e model.Epoch, rows []*row, have []disk.Version) (err error) {
 	choices := newest(have)
 	if len(choices) > 1 && !p.open[e] {
-		err = t.v.diverged(p.pageKey, e, rows)
-		if p.lost { // an old fault; it must not stop the takeover
-			t.v.log.Error("copies diverged: it is unknown which one is right", "volume", t.v.id, "err", err)
-			t.v.pin(p.column)
-			return nil
-		}
-		return err
+		return t.v.diverged(p.pageKey, e, rows)
 	}
 	for _, want := range choices {
 		var sources, behind []*row
@@ -233,7 +233,7 @@ func (t *takeover) restoreNewestVersion(ctx context.Context, p rolledPage, want 
 	}
 	j := v.newJob()
 	j.data = iobuf.Get(int(model.PageSize))
-	lost, mended, err := v.assemble(ctx, p.column, want, sources, j.data.Bytes)
+	lost, mended, err := v.assemble(ctx, p.column, want, sources, behind, j.data.Bytes)
 	targets := append(behind, mended...)
 	if made := want; err == nil && lost != 0 {
 		if lost, err = t.restoreLostBlocks(ctx, p, &made, lost, rows, have, j.data.Bytes); made != want {
@@ -258,7 +258,7 @@ func (t *takeover) restoreLostBlocks(ctx context.Context, p rolledPage, made *di
 ) (still uint16, err error) {
 	want := *made
 	for at, r := range rows {
-		if have[at] == want || slices.Contains(t.lost[p.column], r.id) {
+		if have[at] == want {
 			continue
 		}
 		shows := seenFrom(inOrder(p.held[at]), want.Epoch)

@@ -165,7 +165,16 @@ func TestLostEndShowsNothing(t *testing.T) {
 		newest := r.disks[1].versions(rigVolume, 0)[0].Stamp
 		r.pool.wrap[1] = tells{Disk: r.disks[1], applied: &newest, settled: []disk.ColumnStamp{{Column: 0, Stamp: newest}}}
 		r.pool.wrap[2] = tells{Disk: r.disks[2], applied: &before.Stamp}
+		var cutoff model.Stamp
+		r.record.after = func(rec model.Volume) {
+			if m, _ := rec.Columns[0].Member(2); m.State == model.Stale {
+				cutoff = m.Cutoff
+			}
+		}
 		v = r.open(t)
+		if cutoff != before.Stamp {
+			t.Errorf("the record says that disk 2 has everything up to %v, but it has only %v", cutoff, before.Stamp)
+		}
 		if err := v.ReadAt(t.Context(), iobuf.Aligned(4096), 4096); model.CodeOf(err) != model.Corrupt {
 			t.Errorf("reading a block that no member has: %v, want corrupt", err)
 		}

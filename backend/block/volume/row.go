@@ -19,6 +19,11 @@ const (
 	refusedFor = time.Second
 	// corruptLimit is how many consecutive messages may arrive damaged before the disk counts as failed.
 	corruptLimit = 3
+
+	// A disk gets at most flyingMost messages of a volume at one time, with flyingBytes of data. The others wait in the
+	// row. So a disk that hangs keeps only that much of a volume's memory, and a full one refuses no more at once.
+	flyingMost  = 512
+	flyingBytes = 8 << 20
 )
 
 // A rowState says whether messages of a row may be sent.
@@ -49,6 +54,7 @@ type row struct {
 	final   *message
 	unsent  *message // the first one not handed over since the row became live
 	flying  int      // handed over and not answered
+	bytes   int      // of data in these
 	sending bool     // a goroutine is in Apply, or about to call it
 
 	retryAt  time.Time // of a broken row
@@ -57,6 +63,8 @@ type row struct {
 	refused  time.Time // since when connections are refused; zero: they are not
 	corrupts int
 	heard    time.Time // when the newest answered message was queued
+	gap      bool      // the disk lacks a message before first, which it had confirmed
+	answer   time.Time // when the disk last applied a message
 	failure  error     // reason to drop its members; nil: there is none
 
 	gauges    [gaugeKinds]gauge
@@ -65,6 +73,7 @@ type row struct {
 
 	reading int       // reads under way
 	shunned time.Time // reads prefer another member until then
+	stuck   time.Time // since when a read was not answered (readStuck); zero: there is none
 }
 
 // A message is one op in one row. It is reused when the row has its answer.
@@ -147,15 +156,20 @@ func (r *row) withdraw(m *message) {
 	r.unlink(m)
 }
 
+// size is how many bytes of data the message carries.
+func (m *message) size() int { return len(m.op.Sums) * blockSize }
+
 // take returns the next message to hand over, or nil; v.mu is held.
 func (r *row) take() *message {
-	if r.state != live || r.sending || r.unsent == nil {
+	m := r.unsent
+	if r.state != live || r.sending || m == nil ||
+		r.flying > 0 && (r.flying >= flyingMost || r.bytes+m.size() > flyingBytes) {
 		return nil
 	}
-	m := r.unsent
 	r.unsent = m.next
 	r.sending, m.flying = true, true
 	r.flying++
+	r.bytes += m.size()
 	if m.op.Watermark, m.op.Settled = r.told, 0; !r.settling {
 		m.op.Watermark, m.op.Settled = r.v.watermark(), r.v.settledIn(int(m.op.Column))
 	}
@@ -164,6 +178,15 @@ func (r *row) take() *message {
 
 // quiet reports whether every message handed over has been answered.
 func (r *row) quiet() bool { return r.flying == 0 && !r.sending }
+
+// silentSince returns since when the disk has applied no message although one waits. Something must wait. A long row
+// alone does not make a disk silent: while it applies one message after the other, it is only busy. v.mu is held.
+func (r *row) silentSince() time.Time {
+	if r.answer.After(r.first.queued) {
+		return r.answer
+	}
+	return r.first.queued
+}
 
 // A handover is a message on its way into Apply. The message may be reused as soon as Apply was called, so a handover
 // names the row itself.
@@ -175,7 +198,7 @@ type handover struct {
 
 // pump hands the unsent messages of rows to their disks. It is called with v.mu held and releases it. If
 // another goroutine is already sending a row, pump leaves the row's messages to it. So a row has one sender
-// at a time, without a goroutine of its own.
+// at a time, without a goroutine of its own. Nothing waits here, because a disk that hangs must not hold up the others.
 func (v *Volume) pump(rows []*row) {
 	var room [6]handover
 	batch := room[:0]
@@ -214,12 +237,15 @@ func (m *message) answered(err error) {
 	}
 	m.flying = false
 	r.flying--
+	r.bytes -= m.size()
 	switch {
 	case r.state == dead:
 		v.recycle(m)
 	case err == nil:
-		r.backoff, r.refused, r.corrupts = 0, time.Time{}, 0
-		r.answeredIn(m.op.Kind, time.Since(m.queued))
+		r.backoff, r.refused, r.corrupts, r.gap = 0, time.Time{}, 0, false
+		took := time.Since(m.queued)
+		r.answeredIn(m.op.Kind, took)
+		r.answer = m.queued.Add(took) // faster than time.Now
 		if m.queued.After(r.heard) {
 			r.heard = m.queued
 		}
@@ -227,9 +253,7 @@ func (m *message) answered(err error) {
 			r.probed, v.change = false, true
 		}
 		r.unlink(m)
-		if r.failure != nil && (r.first == nil || time.Since(r.first.queued) < v.cfg.Timeout) {
-			r.failure = nil // the disk answered before it was dropped
-		}
+		r.failure = nil // the disk answered before it was dropped
 		if m.group != nil {
 			v.hasRoom(r, m.group)
 			v.arrived(m.group)
@@ -240,6 +264,10 @@ func (m *message) answered(err error) {
 	}
 	if r.state == broken && r.quiet() {
 		v.wake = true
+	}
+	if r.unsent != nil && !r.sending { // too many were flying
+		v.pump([]*row{r})
+		return
 	}
 	v.unlock()
 }
@@ -258,9 +286,11 @@ func (v *Volume) rowError(r *row, m *message, err error) {
 		r.retryAt = now.Add(r.backoff)
 	}
 	v.wake = true
-	m.torn = m.torn || code != model.NoSpace && !errors.Is(err, disk.ErrGap)
+	gap := errors.Is(err, disk.ErrGap)
+	r.gap = gap && m == r.first
+	m.torn = m.torn || code != model.NoSpace && !gap
 	switch {
-	case errors.Is(err, disk.ErrGap) || code == model.Conflict:
+	case gap || code == model.Conflict:
 	case code == model.NoSpace: // the disk answered, so the messages behind this one go on at once
 		m.full = err
 		r.backoff, r.retryAt = 0, now
@@ -289,8 +319,7 @@ func (r *row) fail(err error) {
 	}
 }
 
-// resume sends a broken row again from its first unanswered message. It runs in a goroutine of its own, because
-// Disk.Apply may wait for room.
+// resume sends a broken row again from its first unanswered message.
 func (v *Volume) resume(r *row) {
 	d, local, err := v.cfg.Disks.Disk(r.id)
 	gone := err != nil && v.cfg.Disks.Reach(r.id) == Failed
@@ -309,6 +338,6 @@ func (v *Volume) resume(r *row) {
 		return
 	}
 	v.refusals(r)
-	r.disk, r.local, r.state, r.unsent = d, local, live, r.first
+	r.disk, r.local, r.state, r.unsent, r.gap = d, local, live, r.first, false
 	v.pump([]*row{r})
 }

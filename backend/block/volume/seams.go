@@ -20,11 +20,12 @@ type Disk interface {
 	// Prepare returns when the promise is durable.
 	Prepare(ctx context.Context, p disk.Prepare) (disk.Promise, error)
 
-	// Apply hands op to the disk, which calls done exactly once, from any goroutine, perhaps before Apply
-	// returns. The holder never makes two calls for one volume at the same time, and the disk applies ops
-	// in the order of the calls. Apply may block while the disk's queue is full. After done the disk
-	// touches neither op nor its Sums, and it retains Data if it needs it longer. After an error the holder
-	// may hand over the same op again.
+	// Apply hands op to the disk, which calls done exactly once, from any goroutine, perhaps before Apply returns.
+	// Apply returns at once, whatever the disk does: the holder calls it for one member after the other, and a member
+	// that hangs must not hold up the others. The holder limits how many ops are under way (row.take). It never makes
+	// two calls for one volume at the same time, and the disk applies ops in the order of the calls. After done the
+	// disk touches neither op nor its Sums, and it retains Data if it needs it longer. After an error the holder may
+	// hand over the same op again.
 	Apply(op *disk.Op, done func(error))
 
 	// Read fills dst with r.Count blocks, and sums with their CRC32C. Where no block is stored, the sum is that of a
@@ -79,7 +80,8 @@ type Disks interface {
 // Record is the volume's record in raft as the holder sees it.
 type Record interface {
 	// ChangeMembers applies changes if the record still has that generation and revision, and returns the new record.
-	// model.Conflict comes with the record as it is. After any other error the change may still be applied later.
+	// model.Conflict comes with the record as it is. After any other error the change may still be applied later. Without
+	// changes, only the revision rises, so that earlier proposals for it are void.
 	ChangeMembers(ctx context.Context, id model.VolumeID, gen model.Generation, rev model.Revision,
 		changes []model.MemberChange) (model.Volume, error)
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -54,6 +55,7 @@ type simWorld struct {
 	stop    chan struct{}
 	clients sync.WaitGroup
 	quiet   atomic.Bool // clients pause
+	whyNot  string      // the state of a volume that did not converge
 
 	snapping bool                    // snapshots are cut
 	snapped  map[simSnapBlock]uint64 // the first read value of each block of a snapshot; guarded by hmu
@@ -275,6 +277,7 @@ func (w *simWorld) supervise() {
 		w.hmu.Lock()
 		h.vol = v
 		w.hmu.Unlock()
+		w.tellLater() // it began with an older record
 		select {
 		case <-h.gone:
 		case <-v.Done():
@@ -508,6 +511,9 @@ func (w *simWorld) converge() bool {
 			return true
 		}
 	}
+	if _, v := w.present(); v != nil {
+		w.whyNot = fmt.Sprintf(": %v, %+v, full disk %v", v.Err(), v.Status(), v.fullDisk())
+	}
 	return false
 }
 
@@ -540,7 +546,7 @@ func (w *simWorld) verdict(healed bool) string {
 		return what
 	}
 	if !healed {
-		return fmt.Sprintf("no convergence: %+v, %+v", w.raft.get().Columns, w.raft.get().Trim)
+		return fmt.Sprintf("no convergence: %+v, %+v%s", w.raft.get().Columns, w.raft.get().Trim, w.whyNot)
 	}
 	return ""
 }
@@ -574,6 +580,8 @@ func (w *simWorld) sameEverywhere() string {
 
 // firstDifference compares two listings.
 func firstDifference(a, b []disk.Version) string {
+	seal := func(v disk.Version) bool { return v.Page == disk.SealPage }
+	a, b = slices.DeleteFunc(a, seal), slices.DeleteFunc(b, seal)
 	for i := range max(len(a), len(b)) {
 		switch {
 		case i >= len(a), i < len(b) && before(b[i], a[i]):

@@ -211,7 +211,11 @@ func (w *simWorld) slowDisk(most time.Duration) {
 
 // slowFor makes a node's disks so slow that they are left out, and well again later.
 func (w *simWorld) slowFor(n *simNode, long time.Duration) {
-	lag := w.between(200*time.Millisecond, time.Second) // a disk takes one after the other
+	w.slowBy(n, w.between(200*time.Millisecond, time.Second), long)
+}
+
+// slowBy slows a node's disks down. A disk takes one request after the other, each with the given lag.
+func (w *simWorld) slowBy(n *simNode, lag, long time.Duration) {
 	set := func(lag time.Duration) {
 		w.mu.Lock()
 		defer w.mu.Unlock()

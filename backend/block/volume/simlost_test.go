@@ -1,11 +1,14 @@
 package volume
 
 import (
+	"flag"
 	"testing"
 	"time"
 
 	"drystone.example/drystone/backend/model"
 )
+
+var simLost = flag.Int("sim.lost", 10, "how many seeds TestLostEnds runs")
 
 // lostEndProfile is a world in which disks come back without the last writes that they had confirmed, one
 // disk at a time. Nothing else is lost.
@@ -13,7 +16,10 @@ func lostEndProfile(copies int) simProfile {
 	return simProfile{
 		nodes: 3, disks: 1, copies: copies, columns: 2, store: newDiskStore,
 		length: 30 * time.Second, think: 20 * time.Millisecond, clients: 4,
-		faults: []simFault{{"a disk loses the end of its journal", 1, func(w *simWorld) { w.loseEnd() }}},
+		faults: []simFault{
+			{"a disk loses the end of its journal", 1, func(w *simWorld) { w.loseEnd() }},
+			{"a disk is filled, and loses the end of its journal", 1, func(w *simWorld) { w.loseFill() }},
+		},
 	}
 }
 
@@ -21,9 +27,10 @@ func lostEndProfile(copies int) simProfile {
 // alone while the others go on. No read returns older data because of that. All copies are equal in the
 // end, even if a new holder dies before it has repaired them.
 func TestLostEnds(t *testing.T) {
-	for seed := range uint64(10) {
-		if what, out := simulate(t, seed+1, lostEndProfile(2+int(seed%2))); what != "" {
-			t.Fatalf("seed %d: %s\n%s", seed+1, what, out)
+	for i := range uint64(*simLost) {
+		seed := *simFirst + i
+		if what, out := simulate(t, seed, lostEndProfile(2+int(seed%2))); what != "" {
+			t.Fatalf("seed %d: %s\n%s", seed, what, out)
 		}
 	}
 }
@@ -48,6 +55,35 @@ func (w *simWorld) loseEnd() {
 		time.Sleep(w.between(300*time.Millisecond, 600*time.Millisecond))
 		if h, _ := w.present(); h != nil {
 			w.crashFor(h.proc.node, 100*time.Millisecond)
+		}
+	}
+	for range 100 {
+		if time.Sleep(300 * time.Millisecond); w.calm() {
+			return
+		}
+	}
+}
+
+// loseFill lets a node be away until its disks were dropped. As soon as they are filled, the power fails everywhere, and
+// they have lost the end of their journals.
+func (w *simWorld) loseFill() {
+	if !w.calm() {
+		return
+	}
+	victim := w.pick()
+	w.crashFor(victim, w.between(2*time.Second, 4*time.Second))
+	time.Sleep(2 * time.Second)
+	for range 2000 {
+		if time.Sleep(5 * time.Millisecond); w.allActive() {
+			break
+		}
+	}
+	for _, n := range w.nodes {
+		w.crashFor(n, 300*time.Millisecond)
+	}
+	for _, d := range victim.disks {
+		if s, ok := d.store.(*diskStore); ok && s.drive.RotEnd() {
+			w.logf("disk %d has lost the end of its journal after it was filled", d.id)
 		}
 	}
 	for range 100 {

@@ -3,7 +3,6 @@ package volume
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"drystone.example/drystone/backend/cluster/placement"
 	"drystone.example/drystone/backend/model"
@@ -108,14 +107,7 @@ func (w *simWorld) tellHolder(rec model.Volume) {
 		}
 		return
 	}
-	w.zombies.Go(func() {
-		for range 20 { // a holder that is taking the volume over began with an older record
-			time.Sleep(500 * time.Millisecond)
-			if _, v := w.present(); v != nil && v.Follow(w.raft.get()) == nil {
-				return
-			}
-		}
-	})
+	w.tellLater()
 }
 
 func (w *simWorld) holding() *simProc {

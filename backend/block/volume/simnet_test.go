@@ -360,7 +360,8 @@ func (d *simDisk) take(w *simNet, op *disk.Op, done func(error)) {
 	})
 }
 
-// call carries a question and its answer.
+// call carries a question and its answer. The answer also comes if the disk's power is cut meanwhile, as from a node that
+// outlives the device of its disk.
 func (c *simConn) call(ctx context.Context, f func() error) error {
 	w, from, to := c.proc.net, c.proc.node.id, c.disk.node.id
 	switch {

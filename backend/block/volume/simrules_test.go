@@ -4,6 +4,8 @@ import (
 	"flag"
 	"testing"
 	"time"
+
+	"drystone.example/drystone/backend/model"
 )
 
 var simRules = flag.Int("sim.rules", 2, "how many seeds TestSimulationOfARule runs for each rule")
@@ -20,11 +22,14 @@ func TestSimulationOfARule(t *testing.T) {
 		"Promise":     {crash},
 		"RollForward": {{"writes half way", 1, func(w *simWorld) { w.halfWay() }}},
 		"Fill":        {crash, slow},
+		"LastGood":    {{"the good copy is slow", 1, func(w *simWorld) { w.slowGoodCopy() }}},
+		"FullReturn":  {{"a disk returns and is filled until it is full", 1, func(w *simWorld) { w.fullReturn() }}},
 		"Return":      {{"one is a write ahead", 1, func(w *simWorld) { w.oneAhead() }}},
 		"LostEnd":     lostEndProfile(2).faults,
 		"Move":        {{"a member moves", 1, func(w *simWorld) { w.moveMember() }}},
 		"SlowDisk":    {{"the others are gone, and it is slow", 1, func(w *simWorld) { w.slowAlone() }}},
 		"Cut":         {cut, {"raft loses answers", 1, func(w *simWorld) { w.raft.loseFor(w.between(0, 20*time.Second)) }}},
+		"CutAndTrim":  {{"a snapshot beside a trim", 1, func(w *simWorld) { w.cutBesideTrim() }}},
 		"Trim":        {cut, deleted},
 		"TrimReturn":  {cut, deleted, crash},
 	} {
@@ -32,7 +37,10 @@ func TestSimulationOfARule(t *testing.T) {
 			for seed := range uint64(*simRules) {
 				p := simProfile{
 					nodes: 3, disks: 1, copies: 2, columns: 2, store: newDiskStore, faults: faults,
-					length: 20 * time.Second, think: 20 * time.Millisecond, clients: 4,
+					length: 20 * time.Second, think: 20 * time.Millisecond, clients: 4, rots: name == "LastGood",
+				}
+				if name == "FullReturn" {
+					p.nodes, p.columns, p.tight, p.store = 2, 1, true, newUnequalStore
 				}
 				if what, _ := simulate(t, seed+1, p); what != "" {
 					t.Fatalf("seed %d: %.300s", seed+1, what)
@@ -99,6 +107,56 @@ func (w *simWorld) slowAlone() {
 		w.crashFor(gone, 30*time.Second)
 	}
 	time.Sleep(20 * time.Second)
+}
+
+// cutBesideTrim deletes a snapshot, and makes another one while the space is being freed. All disks are as slow as hard
+// disks. Nothing else goes wrong, so the snapshot is made soon.
+func (w *simWorld) cutBesideTrim() {
+	w.lagAll(nil, 0)
+	w.cutSnapshots(1)
+	time.Sleep(5 * time.Second)
+	w.lagAll(nil, 25*time.Millisecond)
+	w.deleteSnapshot()
+	time.Sleep(700 * time.Millisecond)
+	before, began := len(w.raft.snapshots()), w.now()
+	w.cutSnapshots(1)
+	for len(w.raft.snapshots()) == before && w.now()-began < time.Second {
+		time.Sleep(10 * time.Millisecond)
+	}
+	if len(w.raft.snapshots()) == before {
+		w.complain("a snapshot was not made within a second beside the freeing of another one")
+	}
+	w.lagAll(nil, 0)
+}
+
+// slowGoodCopy damages one disk, and slows down the node with the other copies for so long that they are replaced.
+func (w *simWorld) slowGoodCopy() {
+	time.Sleep(10 * time.Second) // the disk writes its journal to the data area
+	w.rot()
+	w.slowBy(w.nodes[1], 250*time.Millisecond, 30*time.Second)
+	time.Sleep(25 * time.Second)
+}
+
+// newUnequalStore makes a disk with room for two versions of all pages, and others with room for many.
+func newUnequalStore(w *simWorld, id model.DiskID) simStore {
+	size := model.Bytes(driveSize)
+	if id == 2 {
+		size = 18 << 20
+	}
+	return newDiskStoreWith(w, id, size, 0)
+}
+
+// fullReturn takes the small disk away while snapshots are made. When it is back, it has no room for them, nor for what
+// is written after the last one.
+func (w *simWorld) fullReturn() {
+	w.crashFor(w.nodes[1], 12*time.Second)
+	for range 3 {
+		w.cutSnapshots(1)
+		time.Sleep(4 * time.Second)
+	}
+	time.Sleep(5 * time.Second)
+	w.cutSnapshots(1)
+	time.Sleep(5 * time.Second)
 }
 
 // lagAll slows the disks of all nodes but one.

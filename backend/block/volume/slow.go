@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"cmp"
 	"math/bits"
 	"slices"
 	"time"
@@ -18,6 +19,10 @@ import (
 // one, on members that are well and not slow; and only while no other disk of its node is left out for that
 // reason. So slowness alone never costs a column more than one copy, nor its last one. A fault that slows a
 // whole node down, such as a bad network, costs no more than one of its disks.
+//
+// Invariant: the members with the other copies count as well only if they have answered a message that was sent after
+// the slow disk was chosen (gauge.chosen). A slow disk answers everything. Without this rule, it could be
+// dropped just after the others have died.
 
 const (
 	weighEvery  = time.Second // between two judgements
@@ -60,6 +65,8 @@ type gauge struct {
 	since time.Time // every judgement since then found it slow; zero: the last did not
 	times int       // number of these judgements
 	limit time.Duration
+
+	chosen time.Time // when the disk was chosen to be dropped; zero: it is not
 }
 
 func bucketOf(took time.Duration) int {
@@ -161,7 +168,11 @@ func (v *Volume) judgeDiskSpeeds(now time.Time) (found bool) {
 			waits = now.Sub(r.first.queued)
 		}
 		r.gauges[ofWrites].close(now, waits)
-		r.gauges[ofReads].close(now, 0)
+		waits = 0
+		if !r.stuck.IsZero() && r.state == live {
+			waits = now.Sub(r.stuck)
+		}
+		r.gauges[ofReads].close(now, waits)
 	}
 	for _, r := range v.rows {
 		for k := range r.gauges {
@@ -237,15 +248,24 @@ func (v *Volume) locate() {
 // leaveOut chooses which disks the proposal drops for being slow; v.mu is held.
 func (v *Volume) leaveOut(p *proposal, now time.Time) {
 	var slow []*row
+	chosen := map[*row]time.Time{}
 	for _, r := range v.rows {
+		if r.slow != nil {
+			chosen[r] = r.slow.chosen
+		}
 		if r.slow = nil; v.serving && r.slowness(now) != nil {
 			slow = append(slow, r)
 		}
 	}
-	slices.SortFunc(slow, func(a, b *row) int { return b.slowness(now).p99 - a.slowness(now).p99 })
+	slices.SortFunc(slow, func(a, b *row) int { // a choice stands until the others have answered
+		return cmp.Or(chosen[b].Compare(chosen[a]), b.slowness(now).p99-a.slowness(now).p99)
+	})
 	for _, r := range slow {
 		if v.canSpare(r) && !v.nodeIsShort(r.id, now) {
 			r.slow = r.slowness(now)
+			if r.slow.chosen = chosen[r]; now.Sub(r.slow.chosen) > v.cfg.Timeout/2 { // the other disks' answers are too old
+				r.slow.chosen = now
+			}
 			p.slow = append(p.slow, r.slow.verdict(r.id))
 		}
 	}

@@ -30,8 +30,12 @@ func (d *lateDisk) Apply(op *disk.Op, done func(error)) {
 }
 
 func (d *lateDisk) Read(ctx context.Context, r disk.Read, dst []byte, sums []uint32) error {
-	time.Sleep(time.Duration(d.reads.Load()))
-	return d.memDisk.Read(ctx, r, dst, sums)
+	select {
+	case <-time.After(time.Duration(d.reads.Load())):
+		return d.memDisk.Read(ctx, r, dst, sums)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // late puts all disks of a rig behind a lateDisk each.
@@ -297,6 +301,44 @@ func TestSlowLastCopy(t *testing.T) {
 		})
 		g.end()
 	})
+}
+
+// TestSlowDiskIsTheLastOneAlive: shortly before disk 2 is left out for being slow, the node of disk 1 loses its power,
+// and does not answer any more. Disk 2 is then the last living copy, and must stay. The connection with disk 1 breaks
+// after two seconds of silence, as in package server.
+func TestSlowDiskIsTheLastOneAlive(t *testing.T) {
+	for at := 9 * time.Second; at < 12*time.Second; at += 50 * time.Millisecond {
+		t.Run(at.String(), func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				t.Helper()
+				r := newRig(t, 2, 2, 4<<20, []int{0, 1})
+				late := r.late()
+				v := r.open(t)
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				done := make(chan struct{})
+				go func() { // one write at a time
+					defer close(done)
+					for i := 0; writeErr(ctx, v, 0, pattern(blockSize, 0, uint64(i))) == nil; i++ {
+						time.Sleep(20 * time.Millisecond)
+					}
+				}()
+				time.Sleep(time.Second)
+				late[2].writes.Store(testLag)
+				time.Sleep(at)
+				late[1].writes.Store(int64(time.Minute)) // silent
+				left := r.state(0, 2).State != model.Active
+				time.Sleep(2 * time.Second)
+				r.down(1)
+				time.Sleep(10 * time.Second)
+				if m := r.state(0, 2); !left && m.State != model.Active {
+					t.Errorf("disk 2 is %s, and disk 1 is gone: the column has no copy that can be used", m.State)
+				}
+				cancel()
+				<-done
+			})
+		})
+	}
 }
 
 // TestSlowCopies: of three copies of a column two lie on slow disks, in different nodes.

@@ -32,6 +32,7 @@ import (
 const (
 	prepareEvery = 100 * time.Millisecond // between two attempts
 	prepareLate  = time.Second            // the same, after a part of the volume is served
+	lostEndPoll  = 10 * time.Millisecond  // between two looks whether a member was dropped
 	// partlyAfter is a number of timeouts. When no disk has answered for that long, the volume is served
 	// without the columns that wait for one.
 	partlyAfter = 3
@@ -45,8 +46,6 @@ type takeover struct {
 	mu       sync.Mutex
 	promises map[model.DiskID]disk.Promise
 	heard    time.Time // when a disk answered last
-
-	lost map[int][]model.DiskID // disks that lost writes they had confirmed, by column
 }
 
 // takeOver makes the volume ready to serve. Columns without any promise are taken over later, in the
@@ -54,7 +53,7 @@ type takeover struct {
 func (v *Volume) takeOver(ctx context.Context) error {
 	t := &takeover{
 		v: v, news: make(chan struct{}, 1), heard: time.Now(),
-		promises: map[model.DiskID]disk.Promise{}, lost: map[int][]model.DiskID{},
+		promises: map[model.DiskID]disk.Promise{},
 	}
 	for _, id := range v.activeDisks() {
 		v.work.Go(func() { t.promise(id) })
@@ -72,6 +71,11 @@ func (v *Volume) takeOver(ctx context.Context) error {
 // take waits until columns can be taken over, and takes them over.
 func (t *takeover) take(ctx context.Context) error {
 	columns, err := t.next(ctx)
+	for err == nil && t.dropLostEnds(columns) {
+		if err = sleep(ctx, lostEndPoll); err == nil {
+			columns, err = t.next(ctx)
+		}
+	}
 	if err == nil {
 		err = t.rollForward(ctx, columns)
 	}
@@ -125,19 +129,26 @@ func (t *takeover) promise(id model.DiskID) {
 	began := time.Now()
 	var refused time.Time
 	var told []disk.ColumnVersion
+	var first disk.Promise
 	for {
 		p, d, local, err := t.ask(v.ctx, id, told)
+		if errors.Is(err, disk.ErrGap) {
+			told = nil // the disk was opened again and has lost its promise
+		}
 		if err == nil {
 			t.mu.Lock()
 			t.heard = time.Now()
 			t.mu.Unlock()
+			if len(told) == 0 {
+				first = p // the others have only more versions
+			}
 			told = append(told, p.Uncertain...)
 			if p.More {
 				began, refused = time.Now(), time.Time{}
 				continue
 			}
-			p.Uncertain = told
-			t.promised(id, d, local, p)
+			first.Uncertain = told
+			t.promised(id, d, local, first)
 			return
 		}
 		switch {
@@ -235,7 +246,9 @@ func (t *takeover) promised(id model.DiskID, d Disk, local bool, p disk.Promise)
 			r = v.newRow(id, d, local, 0)
 			r.heard, r.settling, r.told = time.Now(), true, p.Watermark
 		}
-		m.row = r
+		if m.row = r; p.Crashed && !v.columns[c].served {
+			m.doubt = time.Now()
+		}
 		for _, o := range v.columns[c].members {
 			o.refused = nil // other disks that are away may be about to return as well
 		}
@@ -264,8 +277,9 @@ func (t *takeover) dropSilentDisk(id model.DiskID, err error) bool {
 	return active
 }
 
-// next waits for columns that can be taken over, and returns them. It waits for all columns at first. When
-// no disk has answered for long, it leaves out the columns without any promise.
+// next waits for columns that can be taken over, and returns them. It waits for all columns at first. When no disk has
+// answered for long, it leaves out the columns without any promise, and those where all promises are in doubt. It returns
+// no columns only if some are in doubt and the volume is not served yet.
 func (t *takeover) next(ctx context.Context) ([]int, error) {
 	v := t.v
 	for {
@@ -273,7 +287,8 @@ func (t *takeover) next(ctx context.Context) ([]int, error) {
 		silence := time.Since(t.heard)
 		t.mu.Unlock()
 		v.mu.Lock()
-		ready, pending, silent := v.promisedColumns()
+		v.endDoubts(time.Now())
+		ready, pending, silent, doubtful := v.promisedColumns()
 		if err := v.err; err != nil {
 			v.mu.Unlock()
 			return nil, err
@@ -284,8 +299,9 @@ func (t *takeover) next(ctx context.Context) ([]int, error) {
 		}
 		// The active members are known only when no proposal is under way.
 		busy := v.proposing || v.unsure != nil || v.change
+		partly, serving := v.partly, v.serving
 		v.unlock()
-		if len(ready) > 0 && pending == 0 && !busy && (silent == 0 || v.partly) {
+		if (len(ready) > 0 || doubtful && !serving) && pending == 0 && !busy && (silent == 0 || partly) {
 			return ready, nil
 		}
 		select {
@@ -298,9 +314,12 @@ func (t *takeover) next(ctx context.Context) ([]int, error) {
 	}
 }
 
-// promisedColumns sorts the columns that are not served yet. ready lists those where all active members
-// have promised, pending counts those where some have, and silent those where none has. v.mu is held.
-func (v *Volume) promisedColumns() (ready []int, pending, silent int) {
+// promisedColumns sorts the columns that are not served yet. ready lists those where all active members have promised,
+// pending counts those where one is well and others have not promised, and silent those where none is well. doubtful
+// reports whether some of the silent ones have a member in doubt. Other columns of such a member are not ready either:
+// the next holder takes messages of this one as proof that the disk has lost nothing (disk/tail.go). v.mu is held.
+func (v *Volume) promisedColumns() (ready []int, pending, silent int, doubtful bool) {
+	waits := map[model.DiskID]bool{}
 	for c := range v.columns {
 		col := &v.columns[c]
 		rows := 0
@@ -311,27 +330,36 @@ func (v *Volume) promisedColumns() (ready []int, pending, silent int) {
 		}
 		switch {
 		case col.served:
-		case rows == 0:
-			silent++
-		case rows < col.count(model.Active):
+		case rows > 0 && rows == col.count(model.Active):
+			ready = append(ready, c)
+		case len(col.healthyMembers()) > 0:
 			pending++
 		default:
-			ready = append(ready, c)
+			silent++
+			for _, m := range col.members {
+				if !m.doubt.IsZero() {
+					waits[m.disk], doubtful = true, true
+				}
+			}
 		}
 	}
-	return ready, pending, silent
+	ready = slices.DeleteFunc(ready, func(c int) bool {
+		return slices.ContainsFunc(v.columns[c].members, func(m *member) bool { return m.state == model.Active && waits[m.disk] })
+	})
+	return ready, pending, silent, doubtful
 }
 
 // serve begins to serve columns that were taken over.
 func (v *Volume) serve(columns []int) error {
 	v.mu.Lock()
-	defer v.unlock()
-	if v.err != nil {
-		return v.err
+	if err := v.err; err != nil {
+		v.unlock()
+		return err
 	}
 	for _, c := range columns {
 		for _, m := range v.columns[c].members {
 			must.That(m.row != nil || m.state != model.Active, "disk %s is served without a promise", m.disk)
+			m.doubt, m.has = time.Time{}, nil
 		}
 		v.columns[c].served = true
 	}
@@ -348,11 +376,11 @@ func (v *Volume) serve(columns []int) error {
 			return !col.served && m != nil && m.state == model.Active
 		})
 	}
-	v.serving, v.unmarked, v.wake = true, true, true
-	v.lastSent = time.Now()
+	v.serving, v.wake = true, true
 	v.unserved.Add(-int32(len(columns)))
 	close(v.more)
 	v.more = make(chan struct{})
+	v.pump(v.mark(time.Now())) // so that all disks show the next holder that this one has served
 	return nil
 }
 
@@ -377,15 +405,15 @@ func (v *Volume) waitsFor(cause error) error {
 	return model.Errorf(model.Unavailable, "%s", why)
 }
 
-// silentColumn returns a column where no active member is well, and the disks of its active members. It returns no
-// disks if there is no such column.
+// silentColumn returns a column where no active member is well, and the disks that it waits for. It returns no disks if
+// there is no such column.
 func (v *Volume) silentColumn() (column int, disks []model.DiskID) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for c := range v.columns {
 		if col := &v.columns[c]; len(col.healthyMembers()) == 0 {
 			for _, m := range col.members {
-				if m.state == model.Active {
+				if m.state == model.Active && m.doubt.IsZero() {
 					disks = append(disks, m.disk)
 				}
 			}
@@ -505,4 +533,14 @@ func (v *Volume) stopIfFenced(err error) error {
 		v.unlock()
 	}
 	return err
+}
+
+// sleep waits for d, or until ctx ends.
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }

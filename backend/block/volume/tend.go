@@ -162,7 +162,7 @@ func (v *Volume) somePages(ctx context.Context, l disk.List, todo func(have []di
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(tendWorkers)
 	for _, have := range byPage(found.Versions) {
-		if todo(have) {
+		if have[0].Page != disk.SealPage && todo(have) {
 			group.Go(func() error { return do(ctx, int(l.Column), have[0].Page) })
 		}
 	}

@@ -35,8 +35,9 @@ type Volume struct {
 
 	ctx         context.Context // for the volume's own goroutines; ends with the volume
 	stop        context.CancelFunc
-	jobs        sync.Pool      // of *job
-	readings    sync.Pool      // of *reading
+	jobs        sync.Pool // of *job
+	readings    sync.Pool // of *reading
+	deadline    atomic.Pointer[deadline]
 	loops       sync.WaitGroup // keep, runMemberUpdates, fillAll and runCleanup
 	work        sync.WaitGroup // all other goroutines
 	done        chan struct{}  // closed by end

@@ -172,8 +172,7 @@ func TestMovesDrain(t *testing.T) {
 		for range rapid.IntRange(1, 3).Draw(t, "draining") {
 			y.disks[rapid.IntRange(0, len(y.disks)-1).Draw(t, "disk")].Draining = true
 		}
-		most := y.needed() // more if a copy had only one possible place
-		p := y.settle(most + most/4 + 2)
+		p := y.settle(2 * y.needed()) // a copy that must move may have one possible place, which another copy has to leave
 		for _, v := range y.volumes {
 			for c, col := range v.Columns {
 				for _, m := range col.Members {

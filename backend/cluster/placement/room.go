@@ -12,20 +12,34 @@ import (
 // to wait, because overwriting then needs new space. Disks that are away do not count. The error has the code
 // model.NoSpace.
 func RoomForNew(disks []Disk) error {
+	if err := RoomToKeep(disks); err != nil {
+		return err
+	}
 	var size, free model.Bytes
 	for _, d := range disks {
-		if !d.Up {
-			continue
-		}
-		size, free = size+d.Size, free+d.Free
-		if more := missing(d.Size, d.Free, model.FullCritical); more > 0 {
-			return model.Errorf(model.NoSpace, "disk %s is %d %% full and takes no new data, so new volumes and snapshots are refused: "+
-				"%d MiB more must be free on it; add disks, or delete volumes or snapshots", d.ID, Full(d.Size-d.Free, d.Size), more)
+		if d.Up {
+			size, free = size+d.Size, free+d.Free
 		}
 	}
 	if more := missing(size, free, model.FullNoNew); more > 0 {
 		return model.Errorf(model.NoSpace, "the pool is %d %% full, and from %d %% on new volumes and snapshots are refused: "+
 			"%d MiB more must be free; add disks, or delete volumes or snapshots", Full(size-free, size), model.FullNoNew, more)
+	}
+	return nil
+}
+
+// RoomToKeep returns an error if a pool has no room for a clone that keeps present data, such as the data of a failover
+// that is undone. Such a clone takes no space at first. It is possible until a disk takes no new data. The error has the
+// code model.NoSpace.
+func RoomToKeep(disks []Disk) error {
+	for _, d := range disks {
+		if !d.Up {
+			continue
+		}
+		if more := missing(d.Size, d.Free, model.FullCritical); more > 0 {
+			return model.Errorf(model.NoSpace, "disk %s is %d %% full and takes no new data, so new volumes and snapshots are refused: "+
+				"%d MiB more must be free on it; add disks, or delete volumes or snapshots", d.ID, Full(d.Size-d.Free, d.Size), more)
+		}
 	}
 	return nil
 }

@@ -14,6 +14,20 @@ type VolumeMove struct {
 	Moves    []model.Move   `json:"moves"`
 }
 
+// TouchVolume returns a command that changes nothing but the revision of a volume's record: it cancels a move that does
+// not exist. Earlier proposals that name the present revision are void afterwards.
+func TouchVolume(v model.Volume) VolumeMove {
+	none := model.Move{From: v.Columns[0].Members[0].Disk}
+	for c, column := range v.Columns {
+		for _, m := range column.Members {
+			if !m.Leaving {
+				none = model.Move{Column: c, From: m.Disk}
+			}
+		}
+	}
+	return VolumeMove{Volume: v.ID, Revision: v.Revision, Moves: []model.Move{none}}
+}
+
 // DiskDrain starts to empty a disk so that it leaves the pool. With Cancel the disk stays. Errors is the number of
 // damaged blocks because of which the leader retires the disk; zero if an operator drains it. With Cancel, the damaged
 // blocks found so far are forgiven: they are no reason to retire the disk again.
