@@ -34,9 +34,12 @@ type Agent struct {
 	pathsLock   chan struct{} // held while cfg.Paths or cfg.Devices change
 	configured  bool          // the daemon began with configured disks
 	open        openDisks
+	calls       deviceCalls
 	scan        scan
 	scrubPauses scrubPauses
 	health      deviceHealth
+	silences    silences
+	free        freeDevices
 }
 
 // New makes an Agent and registers its calls. The Agent does nothing else before Start.
@@ -44,6 +47,7 @@ func New(n *local.Node, cfg Config) *Agent {
 	a := &Agent{
 		Node: n, cfg: cfg, pathsLock: make(chan struct{}, 1), configured: len(cfg.Paths)+len(cfg.Devices) > 0,
 		open: newOpenDisks(), scan: newScan(), health: deviceHealth{all: map[model.DiskID]model.Hardware{}},
+		free: newFreeDevices(),
 	}
 	wire.Handle(n.Wire, callAddDisk, a.handleAdd)
 	wire.Handle(n.Wire, callFree, a.handleFree)
@@ -55,7 +59,7 @@ func New(n *local.Node, cfg Config) *Agent {
 // Start begins to manage the disks. That ends when the node stops.
 func (a *Agent) Start() {
 	for _, run := range []func(context.Context){
-		a.runScan, a.syncCloneFamilies, a.runScrubs, a.watchDiskFiles, a.runHealthChecks,
+		a.runScan, a.syncCloneFamilies, a.runScrubs, a.watchDiskFiles, a.runHealthChecks, a.runProbes,
 	} {
 		a.Work.Go(func() { run(a.Ctx) })
 	}

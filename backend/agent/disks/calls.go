@@ -62,5 +62,5 @@ func (a *Agent) Free(ctx context.Context) map[model.NodeID][]model.FreeDisk {
 }
 
 func (a *Agent) handleFree(ctx context.Context, _ model.NodeID, _ wire.None) ([]model.FreeDisk, error) {
-	return device.Free(ctx), nil
+	return a.free.list(ctx, device.Free)
 }

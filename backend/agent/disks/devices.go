@@ -34,6 +34,7 @@ func (a *Agent) addDevice(ctx context.Context, by model.Actor, n NewDisk) (model
 	if err != nil {
 		return model.Disk{}, fmt.Errorf("make disk: %w", err)
 	}
+	a.free.added.Add(1)
 	rec, kept, err := a.adopt(ctx, by, d, dev.Path, true)
 	if !kept {
 		err = errors.Join(err, device.Erase(context.WithoutCancel(ctx), dev))

@@ -176,10 +176,10 @@ func (a *Agent) diskFailed(d *disk.Disk) {
 	a.Log.Error("disk failed and is out of service", "disk", d.ID(), "err", d.Err())
 	a.cfg.Server.Remove(d.ID())
 	a.open.fail(d.ID())
-	if err := d.Close(); err != nil {
+	a.reportFailed(d.ID(), local.Sentence(d.Err())) // first, because the device may not answer the requests under way
+	if err := a.close(d); err != nil {
 		a.Log.Debug("failed disk closed", "disk", d.ID(), "err", err)
 	}
-	a.reportFailed(d.ID(), local.Sentence(d.Err()))
 }
 
 // reportFailed records that a disk has failed. It tries again until that succeeds.
@@ -222,10 +222,8 @@ func (a *Agent) Add(ctx context.Context, by model.Actor, n NewDisk) (model.Disk,
 	if n.Wipe {
 		return model.Disk{}, model.Errorf(model.Invalid, "only a block device can be wiped")
 	}
-	if known, err := a.hasPath(ctx, path); err != nil {
+	if err := a.mayCreate(ctx, by, path); err != nil {
 		return model.Disk{}, err
-	} else if known {
-		return model.Disk{}, model.Errorf(model.Conflict, "%s is a disk of the pool already", path)
 	}
 	if n.Size <= 0 {
 		return model.Disk{}, model.Errorf(model.Invalid, "a disk in a file needs a size")
@@ -306,13 +304,25 @@ func (a *Agent) adopt(ctx context.Context, by model.Actor, d *disk.Disk, path st
 	return rec, true, nil
 }
 
-// hasPath reports whether a disk in this file was added to the node, open or not.
-func (a *Agent) hasPath(ctx context.Context, path string) (bool, error) {
+// mayCreate checks whether a user may create a disk in a new file. Programs of the system read their settings in some
+// folders, and a guest determines the file's content. So only owners choose a folder in which the node has no disks.
+func (a *Agent) mayCreate(ctx context.Context, by model.Actor, path string) error {
 	if err := a.lockPaths(ctx); err != nil {
-		return false, err
+		return err
 	}
 	defer func() { <-a.pathsLock }()
-	return slices.Contains(a.cfg.Paths, path), nil
+	if slices.Contains(a.cfg.Paths, path) {
+		return model.Errorf(model.Conflict, "%s is a disk of the pool already", path)
+	}
+	folders := []string{filepath.Clean(a.cfg.Mounts)}
+	for _, p := range a.cfg.Paths {
+		folders = append(folders, filepath.Dir(p))
+	}
+	if by.UserID == 0 || by.Role == model.Owner || slices.Contains(folders, filepath.Dir(path)) {
+		return nil
+	}
+	return model.Errorf(model.Denied, "only an owner can create a disk in %s, because this node has no disks there; create it in %s",
+		filepath.Dir(path), folders[len(folders)-1])
 }
 
 // lockPaths locks the list of this node's disks for a change. A receive from a.pathsLock unlocks it.

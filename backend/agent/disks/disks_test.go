@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"drystone.example/drystone/backend/agent/local/localtest"
 	"drystone.example/drystone/backend/block/server"
+	"drystone.example/drystone/backend/cluster/meta/command"
 	"drystone.example/drystone/backend/model"
 )
 
@@ -38,5 +40,30 @@ func TestFileThatIsThereIsNoDisk(t *testing.T) {
 	}
 	if left, err := os.ReadDir(filepath.Dir(path)); err != nil || len(left) != 1 {
 		t.Errorf("there is more than the file now: %v, %v", left, err)
+	}
+}
+
+// An administrator cannot create files in folders where programs of the system read their settings.
+func TestDiskFilesStayInTheirFolders(t *testing.T) {
+	a, used, other := newAgent(t), t.TempDir(), t.TempDir()
+	hash := command.Keep(model.NewSecret("h"))
+	localtest.Must(t, a.Node, command.UserCreate{ID: 3, Name: "sam", Role: model.Admin, PasswordHash: hash})
+	admin := model.Actor{User: "sam", UserID: 3, Role: model.Admin}
+	owner := model.Actor{User: "kim", UserID: 1, Role: model.Owner}
+	a.cfg.Paths = []string{filepath.Join(used, "disk1")}
+	add := func(by model.Actor, path string) error {
+		_, err := a.Add(t.Context(), by, NewDisk{Path: path, Size: 64 << 20, Sparse: true})
+		return err
+	}
+	if err := add(admin, filepath.Join(other, "disk")); model.CodeOf(err) != model.Denied || !strings.Contains(err.Error(), used) {
+		t.Errorf("a new folder: %v", err)
+	}
+	if left, err := os.ReadDir(other); err != nil || len(left) > 0 {
+		t.Errorf("left: %v, %v", left, err)
+	}
+	for path, by := range map[string]model.Actor{filepath.Join(used, "disk2"): admin, filepath.Join(other, "disk"): owner} {
+		if err := add(by, path); err != nil {
+			t.Errorf("%s creates %s: %v", by.User, path, err)
+		}
 	}
 }

@@ -19,7 +19,9 @@ const watchEvery = 3 * time.Second
 func (a *Agent) watchDiskFiles(ctx context.Context) {
 	local.Every(ctx, watchEvery, func(time.Time) {
 		for id, d := range a.open.all() {
-			if err := checkFile(a.open.fileOf(id)); err != nil {
+			f := a.open.fileOf(id)
+			err := a.calls.do("examine "+f.path, answerMost, func() error { return checkFile(f) })
+			if err != nil && !errors.Is(err, errSilent) {
 				d.Fail(err)
 			}
 		}

@@ -1,12 +1,15 @@
 package disks
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"drystone.example/drystone/backend/block/device"
 	"drystone.example/drystone/backend/block/disk"
@@ -52,14 +55,12 @@ func (a *Agent) findDisks(pool []model.Disk) map[model.DiskID][]location {
 			all[p.Disk] = append(all[p.Disk], p)
 		}
 	}
-	for _, path := range a.candidateFiles(given) {
-		p, err := identifyFile(path)
-		listed := slices.Contains(given, path)
+	for _, f := range a.calls.identifyFiles(given, a.cfg.Mounts) {
 		switch {
-		case err == nil:
-			add(p)
-		case listed:
-			a.reportUnreadable(pool, path, err)
+		case f.err == nil:
+			add(f.location)
+		case f.given:
+			a.reportUnreadable(pool, f.path, f.err)
 		}
 	}
 	a.searchDevices(add)
@@ -77,7 +78,7 @@ func (a *Agent) reportUnreadable(pool []model.Disk, path string, err error) {
 		a.Log.Error("disk was not found", "path", path, "err", err)
 	}
 	for _, rec := range pool {
-		if rec.Node == a.Self && rec.Path == path && model.CodeOf(err) == model.Corrupt {
+		if rec.Node == a.Self && rec.Path == path && (model.CodeOf(err) == model.Corrupt || errors.Is(err, errSilent)) {
 			a.scan.noteFailure(rec.ID, location{path: path}, err)
 		}
 	}
@@ -101,27 +102,74 @@ func (a *Agent) reportForeign(pool []model.Disk, p location) {
 // (AddDisk).
 func onDevice(path string) bool { return strings.HasPrefix(path, "/dev/") }
 
-// candidateFiles lists the files that may contain a disk: the configured ones, then the other files in the same
-// folders.
-func (a *Agent) candidateFiles(given []string) []string {
-	out := slices.Clone(given)
+// A finding is the disk in a file, or the reason why there is none.
+type finding struct {
+	location
+
+	given bool // the file was named, and not only found beside one that was
+	err   error
+}
+
+// identifyFiles reads the identities of the disks in files: in the given ones, then in the others of the same folders
+// and of one more folder, unless its name is empty.
+func (c *deviceCalls) identifyFiles(given []string, more string) []finding {
 	var folders []string
-	if a.cfg.Mounts != "" {
-		folders = append(folders, a.cfg.Mounts)
+	if more != "" {
+		folders = append(folders, more)
 	}
 	for _, path := range given {
 		folders = append(folders, filepath.Dir(path))
 	}
 	slices.Sort(folders)
-	for _, dir := range slices.Compact(folders) {
-		entries, _ := os.ReadDir(dir) // an unreadable folder has no candidates
-		for _, e := range entries {
-			if e.Type().IsRegular() {
-				out = append(out, filepath.Join(dir, e.Name()))
-			}
+	folders = slices.Compact(folders)
+	beside := make([][]finding, len(folders))
+	var wait sync.WaitGroup
+	for i, dir := range folders {
+		wait.Go(func() { beside[i] = c.identifyOthers(dir, given) })
+	}
+	named := c.identifyGiven(given)
+	wait.Wait()
+	return slices.Concat(named, slices.Concat(beside...))
+}
+
+// identifyGiven reads the identities of the disks in the given files, at the same time.
+func (c *deviceCalls) identifyGiven(files []string) []finding {
+	out := make([]finding, len(files))
+	var wait sync.WaitGroup
+	for i, path := range files {
+		wait.Go(func() {
+			out[i] = c.identifyFile(path, path)
+			out[i].given = true
+		})
+	}
+	wait.Wait()
+	return out
+}
+
+// identifyOthers reads the identities of the disks in the files of a folder, except for the given files. It ends at the
+// first file that cannot be read in time.
+func (c *deviceCalls) identifyOthers(dir string, given []string) (out []finding) {
+	// An unreadable folder has no candidates.
+	entries, _ := ask(c, "list "+dir, answerMost, func() ([]fs.DirEntry, error) { return os.ReadDir(dir) })
+	for _, e := range entries {
+		path := filepath.Join(dir, e.Name())
+		if !e.Type().IsRegular() || slices.Contains(given, path) {
+			continue
 		}
+		f := c.identifyFile("file in "+dir, path)
+		if errors.Is(f.err, errSilent) {
+			break
+		}
+		out = append(out, f)
 	}
 	return out
+}
+
+// identifyFile reads the identity of the disk in a file, by a call with this name.
+func (c *deviceCalls) identifyFile(name, path string) finding {
+	at, err := ask(c, "read "+name, answerMost, func() (location, error) { return identifyFile(path) })
+	at.path = path
+	return finding{location: at, err: err}
 }
 
 // identifyFile reads the identity of the disk in a file.
@@ -144,11 +192,63 @@ func (a *Agent) searchDevices(add func(location)) {
 	if a.cfg.Mounts == "" {
 		return // this node has no disks on devices
 	}
-	found, err := device.Find()
+	found, silent, err := a.calls.identifyDevices()
 	if err != nil && a.scan.isNews("devices", err.Error()) {
 		a.Log.Error("devices were not searched for disks", "err", err)
+	}
+	for _, path := range silent {
+		if a.scan.isNews("device "+path, "silent") {
+			a.Log.Error("a device does not answer, and was not searched for a disk", "path", path)
+		}
 	}
 	for _, d := range found {
 		add(location{Identity: d.Disk, path: d.Path, dev: &d})
 	}
+}
+
+// identifyDevices returns the block devices of this server that hold a disk of any cluster, and the paths of the devices
+// that do not answer. It leaves out devices that cannot be read.
+func (c *deviceCalls) identifyDevices() (found []device.Device, silent []string, err error) {
+	all, err := os.ReadDir("/sys/class/block")
+	if err != nil {
+		return nil, nil, fmt.Errorf("list devices: %w", err)
+	}
+	var wait sync.WaitGroup
+	var mu sync.Mutex // guards the results
+	for _, e := range all {
+		path := filepath.Join("/dev", strings.ReplaceAll(e.Name(), "!", "/")) // sysfs has "!" for a slash
+		wait.Go(func() {
+			d, err := ask(c, "read "+path, answerMost, func() (device.Device, error) { return device.Look(path) })
+			mu.Lock()
+			defer mu.Unlock()
+			switch {
+			case errors.Is(err, errSilent):
+				silent = append(silent, path)
+			case err == nil && d.Disk.Disk != 0: // the error of a partition is that it is no whole device
+				found = append(found, d)
+			}
+		})
+	}
+	wait.Wait()
+	slices.SortFunc(found, func(a, b device.Device) int { return cmp.Compare(a.Path, b.Path) })
+	return found, silent, nil
+}
+
+// Identify returns the identities of the disks in files, and of those on block devices if they are wanted. It leaves out
+// everything that cannot be read or does not answer.
+func Identify(files []string, devices bool) (out []disk.Identity, err error) {
+	var calls deviceCalls
+	for _, f := range calls.identifyGiven(files) {
+		if f.err == nil {
+			out = append(out, f.Identity)
+		}
+	}
+	if !devices {
+		return out, nil
+	}
+	found, _, err := calls.identifyDevices()
+	for _, d := range found {
+		out = append(out, d.Disk)
+	}
+	return out, err
 }

@@ -13,6 +13,7 @@ import (
 const (
 	healthEvery = time.Hour
 	healthOfNew = 10 * time.Second
+	healthMost  = time.Minute // others wait for one device
 )
 
 // deviceHealth holds the last health reports of this node's devices.
@@ -43,8 +44,14 @@ func (a *Agent) runHealthChecks(ctx context.Context) {
 				continue
 			}
 			asked[id] = time.Now()
-			if device.Is(path) {
-				a.checkHealth(ctx, id, path)
+			err := a.calls.do("health of "+path, healthMost, func() error {
+				if device.Is(path) {
+					a.checkHealth(ctx, id, path)
+				}
+				return nil
+			})
+			if err != nil {
+				a.Log.Debug("a device does not report its health", "disk", id, "path", path, "err", err)
 			}
 		}
 		select {

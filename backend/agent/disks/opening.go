@@ -75,11 +75,16 @@ func (a *Agent) renewOpenings(ctx context.Context, view *state.View) error {
 	var errs []error
 	for id, d := range a.open.all() {
 		d.Know(view.Index())
-		errs = append(errs, d.AllowSplit(ctx))
-		rec, err := view.Disk(id)
-		if err == nil && rec.Node == a.Self && (rec.Opened == 0 || a.open.claimDue(id)) {
-			errs = append(errs, a.renewOpening(ctx, d, rec))
-		}
+		errs = append(errs, a.calls.do("claim "+id.String(), closeMost, func() error {
+			if err := d.AllowSplit(ctx); err != nil {
+				return err
+			}
+			rec, err := view.Disk(id)
+			if err == nil && rec.Node == a.Self && (rec.Opened == 0 || a.open.claimDue(id)) {
+				return a.renewOpening(ctx, d, rec)
+			}
+			return nil
+		}))
 	}
 	return errors.Join(errs...)
 }
@@ -98,11 +103,12 @@ func (a *Agent) Close(ctx context.Context) error {
 			a.cfg.Server.Remove(id)
 			rec, err := view.Disk(id)
 			if err == nil && rec.Node == a.Self && rec.Opened != 0 && a.Meta.Lease().Valid() {
-				if err := a.renewOpening(ctx, d, rec); err != nil {
+				err := a.calls.do("claim "+id.String(), 2*lastOpening, func() error { return a.renewOpening(ctx, d, rec) })
+				if err != nil {
 					a.Log.Debug("disk is closed without a new claim", "disk", id, "err", err)
 				}
 			}
-			if err := d.Close(); err != nil {
+			if err := a.close(d); err != nil {
 				mu.Lock()
 				defer mu.Unlock()
 				errs = append(errs, fmt.Errorf("close disk %s: %w", id, err))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"drystone.example/drystone/backend/block/disk"
 	"drystone.example/drystone/backend/cluster/meta/state"
@@ -66,8 +67,22 @@ func (a *Agent) releaseDisk(id model.DiskID) error {
 // closeDisk stops serving a disk and closes it.
 func (a *Agent) closeDisk(d *disk.Disk) error {
 	a.cfg.Server.Remove(d.ID())
-	if err := d.Close(); err != nil {
+	if err := a.close(d); err != nil {
 		return fmt.Errorf("close: %w", err)
 	}
 	return nil
+}
+
+// closeMost is how long others wait until a disk is closed. Before it closes, the disk writes the data that is only in its
+// memory.
+const closeMost = 20 * time.Second
+
+// close closes a disk that is not served any more. It does not wait long for a device that does not answer. Then the
+// disk's file stays locked until the device answers or the daemon ends.
+func (a *Agent) close(d *disk.Disk) error {
+	most := closeMost
+	if a.silences.of(d.ID(), time.Now()).Lasts {
+		most = time.Second
+	}
+	return a.calls.do("close "+d.ID().String(), most, d.Close)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"drystone.example/drystone/backend/agent/local"
 	"drystone.example/drystone/backend/block/disk"
@@ -16,9 +17,10 @@ const damageReported = 512
 // describe adds the disks to the node's report.
 func (a *Agent) describe(ctx context.Context, out *local.Report) {
 	out.Volumes = a.volumeBytes(ctx)
+	now := time.Now()
 	for id, d := range a.open.all() {
 		u := d.Usage()
-		u.Hardware = a.health.of(id)
+		u.Hardware, u.Silent = a.health.of(id), a.silences.of(id, now)
 		out.Disks = append(out.Disks, u)
 		list, _ := d.Damage(damageReported)
 		for i := range list {

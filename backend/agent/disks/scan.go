@@ -213,11 +213,7 @@ func (a *Agent) scanDue(view *state.View) bool {
 // twice. The caller holds a.pathsLock.
 func (a *Agent) scanAll(ctx context.Context, view *state.View) {
 	found := a.findDisks(view.Disks())
-	var wait sync.WaitGroup
-	for id, places := range found {
-		wait.Go(func() { a.handleFound(ctx, view, id, places) })
-	}
-	wait.Wait()
+	a.handleAll(ctx, view, found)
 	for _, rec := range view.Disks() {
 		if at := rec.Twin; at.Node == a.Self &&
 			!slices.ContainsFunc(found[rec.ID], func(p location) bool { return p.path == at.Path }) {
@@ -230,16 +226,32 @@ func (a *Agent) scanAll(ctx context.Context, view *state.View) {
 	}
 }
 
+// handleAll handles all disks that were found.
+func (a *Agent) handleAll(ctx context.Context, view *state.View, found map[model.DiskID][]location) {
+	paths := map[model.DiskID][]string{}
+	for id, places := range found {
+		for _, p := range places {
+			paths[id] = append(paths[id], p.path)
+		}
+	}
+	a.forAll(handling, paths, func(id model.DiskID) { a.handleFound(ctx, view, id, found[id]) })
+}
+
+// handling is the name of the work for a disk that was found.
+const handling = "handle"
+
 // reportMissing records which disks of this node are not open. The caller holds a.pathsLock. Failed disks are left
-// out, because reportFailed records them.
+// out, because reportFailed records them. So are disks that are just being opened, because another node may claim a
+// missing disk.
 func (a *Agent) reportMissing(ctx context.Context, view *state.View) error {
 	if !a.scan.isDone() {
 		return nil
 	}
 	var errs []error
 	for _, rec := range view.Disks() {
+		opening := a.calls.isUnderWay(workOn(handling, rec.ID)) // asked first: it may be open when this has ended
 		_, open := a.open.get(rec.ID)
-		if rec.Node != a.Self || rec.State == model.DiskFailed || open || a.open.hasFailed(rec.ID) {
+		if rec.Node != a.Self || rec.State == model.DiskFailed || opening || open || a.open.hasFailed(rec.ID) {
 			continue
 		}
 		why, damaged := a.scan.whyClosed(rec.ID)

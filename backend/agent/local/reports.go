@@ -156,7 +156,7 @@ func (n *Node) Ailments() map[model.DiskID]model.Ailment {
 	for node, u := range n.reports.all() {
 		for _, d := range u.Disks {
 			one := out[d.Disk]
-			one.Errors = d.ChecksumErrors
+			one.Errors, one.Silent = d.ChecksumErrors, d.Silent
 			if d.Hardware.Health == model.HealthFailing {
 				one.Device = d.Hardware
 			}

@@ -13,7 +13,8 @@ import (
 // itself.
 type calls struct {
 	fuse.RawFileSystem
-	t *tree
+	t      *tree
+	device *device
 }
 
 // believed is how long the kernel may cache attributes and names. Nothing else changes them.
@@ -218,7 +219,10 @@ func (c *calls) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse
 	return c.t.life.answer(nil)
 }
 
-func (c *calls) Read(_ <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadResult, fuse.Status) {
+func (c *calls) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadResult, fuse.Status) {
+	if status := c.device.admit(Reads, c.t.life, cancel); status != fuse.OK {
+		return nil, status
+	}
 	got, err := c.node(in.NodeId).contents.read(buf, int64(in.Offset))
 	if err != nil {
 		return nil, fuse.ToStatus(err)
@@ -228,7 +232,12 @@ func (c *calls) Read(_ <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadR
 
 // Write has two steps. Before the second one, a write with O_DSYNC is like any other and can be torn by a
 // cut. The kernel reports RWF_DSYNC in the same flags.
-func (c *calls) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
+func (c *calls) Write(cancel <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
+	if in.Flags&(unix.O_DIRECT|unix.O_DSYNC) != 0 {
+		if status := c.device.admit(Writes, c.t.life, cancel); status != fuse.OK {
+			return 0, status
+		}
+	}
 	n := c.node(in.NodeId)
 	off, end := int64(in.Offset), int64(in.Offset)+int64(len(data))
 	if err := n.contents.write(data, off); err != nil {
@@ -241,12 +250,18 @@ func (c *calls) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32,
 	return done, c.t.life.sync(LieOfWrites, func() fuse.Status { return n.sync(off, end) })
 }
 
-func (c *calls) Fsync(_ <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
+func (c *calls) Fsync(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
+	if status := c.device.admit(Syncs, c.t.life, cancel); status != fuse.OK {
+		return status
+	}
 	n := c.node(in.NodeId)
 	return c.t.life.sync(LieOfFiles, func() fuse.Status { return n.sync(0, wholeFile) })
 }
 
-func (c *calls) FsyncDir(_ <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
+func (c *calls) FsyncDir(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
+	if status := c.device.admit(Syncs, c.t.life, cancel); status != fuse.OK {
+		return status
+	}
 	return c.t.life.sync(LieOfNames, func() fuse.Status {
 		c.t.mu.Lock()
 		defer c.t.mu.Unlock()

@@ -12,6 +12,8 @@
 // A cut affects all drives of a rack at one instant. From then on no data becomes durable and no call
 // returns. Writes that arrive until the processes are dead may survive in part, as on a disk that was
 // writing when its power failed.
+//
+// The device below a drive can also have a fault (Break): it answers late, never, or with errors.
 package powerfs
 
 import (
@@ -20,12 +22,15 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
+
+	"drystone.example/drystone/backend/base/must"
 )
 
 // Keep is the average percentage of unsynced data that survives.
@@ -59,6 +64,7 @@ type Rack struct {
 type drive struct {
 	at     string
 	tree   *tree
+	device *device
 	server *fuse.Server
 }
 
@@ -74,7 +80,7 @@ func (r *Rack) Mount(at string) error {
 	if err := os.MkdirAll(back, 0o700); err != nil {
 		return fmt.Errorf("make drive: %w", err)
 	}
-	d := &drive{at: at, tree: newTree(back, r.life)}
+	d := &drive{at: at, tree: newTree(back, r.life), device: newDevice()}
 	if err := d.mount(); err != nil {
 		return err
 	}
@@ -84,6 +90,14 @@ func (r *Rack) Mount(at string) error {
 
 // Lie makes all drives lie from now on, until the next On.
 func (r *Rack) Lie(l Lie) { r.life.lie.Store(uint32(l)) }
+
+// Break gives the device below the drive at a directory faults, in place of those that it has. Without faults, it
+// repairs the device.
+func (r *Rack) Break(at string, f ...Fault) {
+	i := slices.IndexFunc(r.drives, func(d *drive) bool { return d.at == at })
+	must.That(i >= 0, "there is no drive at %s", at)
+	r.drives[i].device.set(f)
+}
 
 // Cut cuts the power. The caller then kills every process that uses a drive. They can end only after Off.
 func (r *Rack) Cut() {
@@ -114,10 +128,11 @@ func (r *Rack) On(k Keep) error {
 	return nil
 }
 
-// Close unmounts the drives. The folder's files are then useless.
+// Close repairs the devices and unmounts the drives. The folder's files are then useless.
 func (r *Rack) Close() error {
 	var errs []error
 	for _, d := range r.drives {
+		d.device.set(nil)
 		errs = append(errs, d.unmount(), d.tree.close())
 	}
 	r.drives = nil
@@ -131,7 +146,7 @@ const (
 )
 
 func (d *drive) mount() (err error) {
-	d.server, err = fuse.NewServer(&calls{RawFileSystem: fuse.NewDefaultRawFileSystem(), t: d.tree}, d.at,
+	d.server, err = fuse.NewServer(&calls{fuse.NewDefaultRawFileSystem(), d.tree, d.device}, d.at,
 		&fuse.MountOptions{
 			DirectMountStrict: true, FsName: "powerfs", Name: "powerfs", MaxWrite: requestMax,
 			MaxBackground: backgroundMax, DisableXAttrs: true, DisableReadDirPlus: true, DisableSplice: true,
@@ -156,7 +171,9 @@ func (d *drive) unmount() error {
 			return nil
 		}
 		if !errors.Is(err, unix.EBUSY) || time.Since(began) > unmountWait {
-			return fmt.Errorf("unmount %s: %w", d.at, err)
+			// If the mount stayed, each program that reads its files could hang, even ps.
+			forced := unix.Unmount(d.at, unix.MNT_FORCE|unix.MNT_DETACH)
+			return errors.Join(fmt.Errorf("unmount %s: %w", d.at, err), forced)
 		}
 	}
 }
