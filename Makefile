@@ -68,7 +68,7 @@ check: ## formatting, lint, layering, types: what every commit passes
 	cd frontend && npm run --silent typecheck && npm run --silent lint
 
 # Tests of clusters that take seven to eleven minutes each, mostly to wait; make nightly runs them.
-export NIGHTLY_CLUSTERS := ^(TestMachinesAreBalanced|TestLeaderDiesAfterEachStep|TestGuestAgentIsBad)$$
+export NIGHTLY_CLUSTERS := ^(TestDiskHangs|TestBadDevice|TestMachinesAreBalanced|TestLeaderDiesAfterEachStep|TestGuestAgentIsBad)$$
 
 # Tests of clusters that make test leaves to make test-long, so that it takes less than 25 minutes on two cores.
 export LONG_CLUSTERS := ^(TestReplication|TestBothSidesRun|TestMachineOfALostNode|TestGuestAgent|TestFirmwareRemembers|TestBothClustersAreLost|TestNodeShutsDown|TestLinkIsCut|TestGuestIsGivenMore|TestAccounting|TestNICs|TestCloneIsQuiesced|TestKeysAndRootsAreReplaced|TestRunningMachineAsFiles|TestGuestsFailOver|TestBackupBySchedule|TestI440FX|TestDrain|TestFirmwareIsReverted|TestDisksGivenUp|TestOneDiskGivenUp|TestStartedElsewhere|TestFirmwareIsChanged|TestFirmwareIsCloned|TestDrives|TestTPMComesAndGoes|TestShutdownHasALimit|TestDeathIsNotNoticed|TestClonesMove|TestUpgrade|TestLeaderDiesWhileResolving|TestFailoverIsSteered)$$
@@ -128,8 +128,10 @@ nightly: deps build ## the long runs: 500 seeds, large bounds, every fault of th
 	go test -count=1 -v -timeout 2h ./tests/model -model.large -model.walks=100000
 	go test -count=1 -v -timeout 2h ./tests/model/failover -model.large -model.walks=20000
 	go test -count=1 -timeout 1h -run TestEveryShortHistory ./backend/block/disk -disk.exhaustive
-	go test -count=1 -timeout 3h ./backend/block/volume -sim.seeds=500
+	go test -count=1 -timeout 3h ./backend/block/volume -sim.first=$$(date +%j000) -sim.seeds=500 \
+		-sim.lost=500 -sim.partly=500 -sim.tight=500 -sim.reverts=100 -sim.rules=30
 	go test -count=1 -timeout 3h ./backend/sim -sim.seeds=500
+	go test -count=1 -timeout 3h ./backend/protection/failover -run TestRandomFailovers -failover.first=$$(date +%j000) -failover.seeds=500
 	go test -count=1 -v -timeout 20m -run 'TestNetwork$$' ./tests/cluster -network.all
 	go run ./tests/bugs
 	go test -count=1 -v -timeout 1h -run 'TestPower$$' ./tests/cluster -power.rounds=60 -power.seed=$$(date +%j)

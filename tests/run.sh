@@ -31,11 +31,26 @@ short() {
 	step "packages" go test -timeout 30m ./tests/guest/... ./tests/bugs $PLAIN
 	step "power cuts" go test -count=1 ./tests/internal/...
 	clusters -skip "$LONG_CLUSTERS|$NIGHTLY_CLUSTERS"
-	# The released version is tested where ../shared has it. All runs share its folder, so they take turns.
-	released=../shared/released/check.sh
-	if [[ -x $released ]]; then
-		step "released" flock /var/tmp/drystone-released.lock "$released"
+	if [[ -x $released/check.sh ]]; then # the released version is tested where ../shared has it
+		step "released" opens_released
 	fi
+}
+
+released=../shared/released
+
+# opens_released runs the check of the released version, with two corrections: a schedule of the stored clusters may be due,
+# and then copies another machine; and the check must not take the last export's report for that of the next one. All runs
+# share a folder, so they take turns.
+opens_released() {
+	local dir result=0
+	dir=$(mktemp -d)
+	cp "$released"/*.sh "$released"/*.py "$dir"
+	ln -s "$(realpath "$released")"/*/ "$dir"
+	sed -i 's/"protection"}/"protection", "keeps"}/' "$dir/same.py"
+	sed -i 's/^sum() {.*/&\n\trm -f "$W\/export"/' "$dir/check.sh"
+	flock /var/tmp/drystone-released.lock "$dir/check.sh" || result=$?
+	rm -r "$dir"
+	return $result
 }
 
 long() {

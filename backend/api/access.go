@@ -25,8 +25,12 @@ type call struct {
 	route   string
 	address string    // of the client, without a port; "local" on the socket
 	local   bool      // over the node's own socket
-	session string    // digest of the token; empty for root on the socket
-	expires time.Time // of the session
+	verb    auth.Verb // with kind, the permission that the route needs
+	kind    auth.Kind
+
+	session  string       // digest of the token; empty for root on the socket
+	expires  time.Time    // of the session
+	password model.Secret // its hash, as the record had it when the request came
 
 	control *http.ResponseController // of the connection
 }
@@ -58,14 +62,11 @@ func callOf(ctx context.Context) call {
 // actorOf returns the actor of a request.
 func actorOf(ctx context.Context) model.Actor { return callOf(ctx).actor() }
 
-// rootName is the name in the audit log for root on the node's own socket.
-const rootName = "root"
-
 // guard runs the checks before each handler, in this order: rate limit by address, authentication, rate limit by
 // session, authorisation, and the limit of concurrent requests. Then it limits the request's size and time.
 func (s *Server) guard(r route, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		c := call{request: newRequestID(), method: r.method, route: r.path, control: http.NewResponseController(w)}
+		c := call{request: newRequestID(), method: r.method, route: r.path, verb: r.verb, kind: r.kind, control: http.NewResponseController(w)}
 		c.address, c.local = clientOf(req)
 		h := w.Header()
 		h.Set("X-Request-Id", c.request)
@@ -148,7 +149,7 @@ func (s *Server) authenticate(req *http.Request, r route, c call) (call, error) 
 	}
 	if !sent {
 		if c.local && isRoot(req.Context()) {
-			c.Subject = auth.Subject{Name: rootName, Role: model.Owner, Root: true}
+			c.Subject = auth.Subject{Name: model.RootName, Role: model.Owner, Root: true}
 			return c, nil
 		}
 		return c, model.Errorf(model.Unknown, "log in first")
@@ -159,9 +160,8 @@ func (s *Server) authenticate(req *http.Request, r route, c call) (call, error) 
 // bySession looks up a session. A session unknown to this node may be new, so the linearizable record is
 // read. The number of such reads is limited for each address.
 func (s *Server) bySession(ctx context.Context, c call, digest string) (call, error) {
-	unknown := model.Errorf(model.Unknown, "the session has ended; log in again")
 	if digest == "" {
-		return c, unknown
+		return c, errSessionEnded
 	}
 	view := s.Record.Local()
 	session, ok := view.Session(digest)
@@ -174,38 +174,45 @@ func (s *Server) bySession(ctx context.Context, c call, digest string) (call, er
 			return c, err
 		}
 		if session, ok = view.Session(digest); !ok {
-			return c, unknown
+			return c, errSessionEnded
 		}
 	}
 	if !time.Now().Before(session.Expires) {
-		return c, unknown
+		return c, errSessionEnded
 	}
 	user, err := view.User(session.User)
 	if err != nil {
-		return c, unknown
+		return c, errSessionEnded
 	}
 	c.Subject = auth.Subject{User: user.ID, Name: user.Name, Role: user.Role}
-	c.session, c.expires = digest, session.Expires
+	c.session, c.expires, c.password = digest, session.Expires, user.PasswordHash
 	return c, nil
 }
 
-// stillGood reports whether the session behind a long connection is valid and its user's present role
-// still allows the verb.
-func (s *Server) stillGood(c call, verb auth.Verb, kind auth.Kind) bool {
+// stillGood reports whether the session behind a long connection is valid, and its user's present role still allows the
+// route.
+func (s *Server) stillGood(c call) bool {
+	_, open := s.Record.Local().Session(c.session)
+	return s.mayContinue(c) && (c.session == "" || open && time.Now().Before(c.expires))
+}
+
+// mayContinue reports whether a transfer that has begun may continue. It may outlive its session, which ends after 24 hours,
+// or earlier if the user logs in often. It ends when the user is deleted or gets another password.
+func (s *Server) mayContinue(c call) bool {
 	if c.session == "" {
 		return c.local
 	}
 	view := s.Record.Local()
-	session, ok := view.Session(c.session)
-	if !ok || !time.Now().Before(session.Expires) {
-		return false
-	}
-	user, err := view.User(session.User)
+	user, err := view.User(c.User)
 	if err != nil {
 		return false
 	}
 	now := auth.Subject{User: user.ID, Name: user.Name, Role: user.Role}
-	return auth.Allow(now, verb, auth.Object{Kind: kind}) == nil
+	if auth.Allow(now, c.verb, auth.Object{Kind: c.kind}) != nil {
+		return false
+	}
+	_, open := view.Session(c.session)
+	return open || user.PasswordHash.Reveal() == c.password.Reveal()
 }
 
 // handlePanic answers a request whose handler panicked. After a failed assertion it ends the process, because the HTTP

@@ -380,7 +380,9 @@ func TestNoLeader(t *testing.T) {
 func TestTokensAndAudit(t *testing.T) {
 	r := apitest.New(t)
 	ctx, c := t.Context(), r.As(t, model.Admin)
-	made, err := c.CreateToken(ctx, schema.TokenSpec{})
+	_, err := c.CreateToken(ctx, schema.TokenSpec{})
+	apitest.CodeIs(t, "an admin lets a server join", err, model.Denied)
+	made, err := r.As(t, model.Owner).CreateToken(ctx, schema.TokenSpec{})
 	if err != nil || made.Uses != 1 || made.Token == "" {
 		t.Fatalf("CreateToken = %+v, %v", made, err)
 	}

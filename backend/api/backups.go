@@ -66,6 +66,20 @@ func (s *Server) addBackupTarget(ctx context.Context, in *backupTargetInput) (*o
 	return answer(schema.NewBackupTarget{BackupTarget: backupTargetOf(s.Record.Local(), t), RecoveryKey: key.Reveal()}, nil)
 }
 
+type backupTargetChangeInput struct {
+	Ref  string `path:"ref" minLength:"1" maxLength:"63"`
+	Body schema.BackupTargetChange
+}
+
+func (s *Server) changeBackupTarget(ctx context.Context, in *backupTargetChangeInput) (*out[schema.BackupTarget], error) {
+	view, t, err := s.backupTarget(ctx, in.Ref)
+	if err != nil {
+		return nil, err
+	}
+	t, err = s.Service.ChangeBackupTarget(ctx, actorOf(ctx), t, in.Body)
+	return answer(backupTargetOf(view, t), err)
+}
+
 func (s *Server) deleteBackupTarget(ctx context.Context, in *byRef) (*done, error) {
 	_, t, err := s.backupTarget(ctx, in.Ref)
 	if err != nil {

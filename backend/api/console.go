@@ -12,7 +12,6 @@ import (
 	"github.com/gorilla/websocket"
 
 	"drystone.example/drystone/backend/api/schema"
-	"drystone.example/drystone/backend/auth"
 	"drystone.example/drystone/backend/cluster/meta/command"
 	"drystone.example/drystone/backend/guest/console"
 	"drystone.example/drystone/backend/model"
@@ -92,7 +91,7 @@ func (s *Server) serveConsole(w http.ResponseWriter, req *http.Request, kind con
 	if err != nil {
 		return err
 	}
-	ctx, leave := s.whileClientStays(context.WithoutCancel(req.Context()))
+	ctx, leave := s.whileAllowed(context.WithoutCancel(req.Context()), s.stillGood)
 	defer leave()
 	c := callOf(ctx)
 	line, err := s.openLine(ctx, console.Hello{Ticket: ticket, VM: id, Kind: kind, By: bearerOf(c)})
@@ -163,7 +162,7 @@ func (s *Server) keepConsoleOpen(ctx context.Context, out *sender, ended <-chan 
 	defer ping.Stop()
 	defer check.Stop()
 	defer late.Stop()
-	for view := s.Record.Local(); s.sameAs(c); {
+	for {
 		select {
 		case err := <-ended:
 			if errors.Is(err, io.EOF) {
@@ -175,27 +174,15 @@ func (s *Server) keepConsoleOpen(ctx context.Context, out *sender, ended <-chan 
 				return err
 			}
 		case <-check.C:
-		case <-view.Next():
-			view = s.Record.Local()
+			if !s.stillGood(c) {
+				return errSessionEnded
+			}
 		case <-late.C:
 			return errTimeUp
 		case <-ctx.Done():
-			return errStopping
+			return context.Cause(ctx) //nolint:wrapcheck // the reason for the client
 		}
 	}
-	return errSessionEnded
-}
-
-// sameAs reports whether the user who opened a console is still logged in, with the same role.
-func (s *Server) sameAs(c call) bool {
-	if !s.stillGood(c, auth.Console, auth.VM) {
-		return false
-	}
-	if c.session == "" {
-		return true
-	}
-	user, err := s.Record.Local().User(c.User)
-	return err == nil && user.Role == c.Role
 }
 
 func fromMachine(line *console.Line, out *sender) error {

@@ -50,6 +50,8 @@ var failoverActions = map[model.FailoverState][]schema.FailoverAction{
 	model.FailoverWaiting:   {schema.FailoverCancel},
 	model.FailoverTaking:    {schema.FailoverUndo},
 	model.FailoverStarting:  {schema.FailoverCommit, schema.FailoverUndo, schema.FailoverPoint},
+	model.FailoverSwitching: {schema.FailoverCancel},
+	model.FailoverReturning: {schema.FailoverCancel},
 	model.FailoverTesting:   {schema.FailoverEnd},
 	model.FailoverTested:    {schema.FailoverEnd},
 	model.FailoverTrial:     {schema.FailoverCommit, schema.FailoverUndo, schema.FailoverPoint},
@@ -64,6 +66,9 @@ func failoverOf(view *state.View, f model.Failover) schema.Failover {
 	}
 	if f.NeedsApproval() {
 		o.Text, o.Actions = "another account has to approve the failover", append(o.Actions, schema.FailoverApprove)
+	}
+	if f.State == model.FailoverTaking && f.Kind == model.FailoverUnplanned { // an undo needs the other cluster
+		o.Actions = append(o.Actions, schema.FailoverCancel)
 	}
 	ranTwice := false
 	for i, m := range f.Machines {
@@ -141,6 +146,7 @@ func reportOf(view *state.View, f model.Failover) schema.FailoverReport {
 		down := until.Sub(from).Seconds()
 		o.Down = &down
 	}
+	undone := f.State == model.FailoverUndone || f.State == model.FailoverReturning // the source has its own data again
 	for i, m := range f.Machines {
 		o.Machines[i] = schema.MachineReport{VM: m.VM, Name: m.Name, Kept: m.Kept, Aside: m.Aside, Probe: m.Probe, Ready: timeOf(m.Ready)}
 		if !m.Taken.IsZero() {
@@ -149,12 +155,12 @@ func reportOf(view *state.View, f model.Failover) schema.FailoverReport {
 		if s, err := view.Screen(f.ID, m.VM); err == nil {
 			o.Machines[i].Screen = &s.Taken
 		}
-		if f.Kind == model.FailoverUnplanned && f.To == self.ID {
+		if f.Kind == model.FailoverUnplanned && f.To == self.ID && !undone {
 			o.Machines[i].Lost = max(0, f.Asked().Sub(m.Taken).Seconds())
 		}
 		if m.Kept != "" { // the source keeps its unsent data, and the target the data of an undone failover
 			o.Machines[i].At = peerName(view, f.From)
-			if f.State == model.FailoverUndone || f.State == model.FailoverReturning {
+			if undone {
 				o.Machines[i].At = peerName(view, f.To)
 			}
 		}

@@ -183,10 +183,6 @@ func (h *hub) followRecord(ctx context.Context, view *state.View) {
 			}
 			now := h.server.Record.Local()
 			objects = changedNouns(view, now)
-			if now.Changed(state.Sessions) != view.Changed(state.Sessions) ||
-				now.Changed(state.Users) != view.Changed(state.Users) {
-				h.suspectAll()
-			}
 			view = now
 		case <-look.C:
 			if len(h.subscribers(schema.TopicEvents)) == 0 {
@@ -238,14 +234,6 @@ func (h *hub) event(objects []string) {
 	}
 }
 
-func (h *hub) suspectAll() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for l := range h.subs {
-		l.suspect()
-	}
-}
-
 // A subscriber is one client with its queue.
 type subscriber struct {
 	server *Server
@@ -254,7 +242,6 @@ type subscriber struct {
 	out    sender
 
 	ready chan struct{} // has a value when a message is queued
-	doubt chan struct{} // has a value when the session must be checked
 
 	// mu guards the fields below; nothing blocks while it is held.
 	mu      sync.Mutex
@@ -268,7 +255,7 @@ type subscriber struct {
 func newListener(s *Server, conn *websocket.Conn, c call) *subscriber {
 	return &subscriber{
 		server: s, hub: s.live, call: c, out: sender{conn: conn},
-		ready: make(chan struct{}, 1), doubt: make(chan struct{}, 1),
+		ready:  make(chan struct{}, 1),
 		topics: map[schema.Topic]bool{}, frames: map[schema.Topic][]byte{},
 	}
 }
@@ -315,13 +302,6 @@ func (l *subscriber) notify(objects []string) {
 func (l *subscriber) wake() {
 	select {
 	case l.ready <- struct{}{}:
-	default:
-	}
-}
-
-func (l *subscriber) suspect() {
-	select {
-	case l.doubt <- struct{}{}:
 	default:
 	}
 }

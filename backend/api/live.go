@@ -52,7 +52,7 @@ func (s *Server) serveLive(w http.ResponseWriter, req *http.Request) error {
 			"you have %d live streams to this node, the maximum; close a page", userSubscribers)
 	}
 	defer gone()
-	ctx, leave := s.whileClientStays(context.WithoutCancel(req.Context()))
+	ctx, leave := s.whileAllowed(context.WithoutCancel(req.Context()), s.stillGood)
 	defer leave()
 	conn, err := s.upgrade(w, req, liveProtocol, liveLimit)
 	if err != nil {
@@ -105,15 +105,13 @@ func (l *subscriber) write(ctx context.Context, read <-chan error) error {
 				return err
 			}
 		case <-check.C:
-			l.suspect()
-		case <-l.doubt:
-			if !l.server.stillGood(l.call, auth.View, auth.Metrics) {
+			if !l.server.stillGood(l.call) {
 				return errSessionEnded
 			}
 		case err := <-read:
 			return errors.Join(errClientLeft, err)
 		case <-ctx.Done():
-			return errStopping
+			return context.Cause(ctx) //nolint:wrapcheck // the reason for the client
 		}
 	}
 }

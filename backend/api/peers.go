@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"strings"
 
 	"drystone.example/drystone/backend/api/schema"
 	"drystone.example/drystone/backend/cluster/meta/command"
@@ -74,11 +75,16 @@ type peerInput struct {
 }
 
 func (s *Server) addPeer(ctx context.Context, in *peerInput) (*out[schema.Peer], error) {
-	p, err := s.Service.AddPeer(ctx, actorOf(ctx), in.Body)
+	p, silent, err := s.Service.AddPeer(ctx, actorOf(ctx), in.Body)
 	if err != nil {
 		return nil, err
 	}
-	return answer(s.peerOf(ctx, s.Record.Local(), p), nil)
+	o := s.peerOf(ctx, s.Record.Local(), p)
+	if len(silent) > 0 {
+		o.Problem = "these nodes of " + p.Name + " do not answer this node: " + strings.Join(silent, ", ") +
+			"; all nodes of both clusters must reach each other at port 8443 without address translation, for example by a VPN"
+	}
+	return answer(o, nil)
 }
 
 func (s *Server) createPeerToken(ctx context.Context, in *tokenInput) (*out[schema.NewToken], error) {
@@ -249,7 +255,7 @@ func (s *Server) followVM(ctx context.Context, in *byRef) (*out[schema.Replica],
 	if err != nil {
 		return nil, err
 	}
-	if _, err := s.Record.Apply(ctx, actorOf(ctx), command.ReplicaFollow{VM: id}); err != nil {
+	if err := s.Service.FollowVM(ctx, actorOf(ctx), id); err != nil {
 		return nil, err
 	}
 	return s.getReplica(ctx, &byReplica{Ref: id.String()})

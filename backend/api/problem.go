@@ -110,6 +110,9 @@ func convertFrameworkError(ctx huma.Context, _ string, v any) (any, error) {
 
 // lineError converts an error that occurs inside a stream.
 func (s *Server) lineError(ctx context.Context, err error) *schema.LineError {
+	if errors.Is(context.Cause(ctx), errSessionEnded) {
+		err = errSessionEnded
+	}
 	p := s.problem(ctx, err)
 	return &schema.LineError{Code: p.Code, Detail: p.Detail}
 }

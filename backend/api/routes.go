@@ -126,7 +126,7 @@ func peerRoutes() []route {
 		post("/pair", auth.Public, auth.Peer, "pair", "Pair another cluster with this one, with a token", reply((*Server).pair)).withRate(perJoin),
 		get("/peers", auth.View, auth.Peer, "list-peers", "Paired clusters", reply((*Server).listPeers)),
 		post("/peers", auth.Create, auth.Peer, "add-peer", "Pair this cluster with another one", reply((*Server).addPeer)),
-		post("/peers/tokens", auth.Create, auth.Token, "create-peer-token", "Create a token with which another cluster can be paired with this one", reply((*Server).createPeerToken)),
+		post("/peers/tokens", auth.Create, auth.Peer, "create-peer-token", "Create a token with which another cluster can be paired with this one", reply((*Server).createPeerToken)),
 		get("/peers/{ref}", auth.View, auth.Peer, "get-peer", "A paired cluster", reply((*Server).getPeer)),
 		patch("/peers/{ref}", auth.Change, auth.Peer, "change-peer", "Limit the bandwidth to a peer", reply((*Server).changePeer)),
 		put("/peers/{ref}/witness", auth.Change, auth.Peer, "set-witness", "Name the witness of this cluster and a peer", reply((*Server).setWitness)),
@@ -145,8 +145,9 @@ func peerRoutes() []route {
 func backupRoutes() []route {
 	return []route{
 		get("/backup-targets", auth.View, auth.Backup, "list-backup-targets", "Folders and buckets for backups", reply((*Server).listBackupTargets)),
-		post("/backup-targets", auth.Create, auth.Backup, "add-backup-target", "Add a folder or a bucket for backups", reply((*Server).addBackupTarget)),
+		post("/backup-targets", auth.Create, auth.Backup, "add-backup-target", "Add a folder or a bucket for backups", reply((*Server).addBackupTarget)).withTimeout(slow),
 		get("/backup-targets/{ref}", auth.View, auth.Backup, "get-backup-target", "A folder or a bucket for backups", reply((*Server).getBackupTarget)),
+		patch("/backup-targets/{ref}", auth.Change, auth.Backup, "change-backup-target", "Replace the access key of a bucket", reply((*Server).changeBackupTarget)).withTimeout(slow),
 		del("/backup-targets/{ref}", auth.Delete, auth.Backup, "delete-backup-target", "Remove a backup target; the backups there stay", reply((*Server).deleteBackupTarget)),
 		post("/backup-targets/{ref}/verify", auth.Change, auth.Backup, "verify-backup-target", "Read all backups at a target", reply((*Server).verifyBackupTarget)).withBody(nothing),
 		get("/backup-targets/{ref}/usage", auth.View, auth.Backup, "get-backup-usage", "The space used at a backup target", reply((*Server).getBackupUsage)).withTimeout(slow),

@@ -34,6 +34,9 @@ type Backups interface {
 	// key. No other method returns that.
 	AddBackupTarget(ctx context.Context, by model.Actor, spec schema.BackupTargetSpec) (model.BackupTarget, model.Secret, error)
 
+	// ChangeBackupTarget replaces the access key of a bucket. The new key must open the backups.
+	ChangeBackupTarget(ctx context.Context, by model.Actor, t model.BackupTarget, change schema.BackupTargetChange) (model.BackupTarget, error)
+
 	// VerifyBackupTarget begins to read all backups at a target, and returns the task. The task fails if
 	// data is damaged, and names the affected backups.
 	VerifyBackupTarget(ctx context.Context, by model.Actor, t model.BackupTarget) (schema.Task, error)
@@ -64,8 +67,9 @@ type Peers interface {
 	// CreatePeerToken makes a token for pairing another cluster with this one.
 	CreatePeerToken(ctx context.Context, by model.Actor, spec schema.TokenSpec) (schema.NewToken, error)
 
-	// AddPeer pairs this cluster with the cluster that issued the token.
-	AddPeer(ctx context.Context, by model.Actor, spec schema.PeerSpec) (model.Peer, error)
+	// AddPeer pairs this cluster with the cluster that issued the token. It also returns the addresses of that cluster's nodes
+	// that do not answer this node.
+	AddPeer(ctx context.Context, by model.Actor, spec schema.PeerSpec) (p model.Peer, silent []string, err error)
 
 	// Pair answers the other cluster's AddPeer with the identity of this one. Wrong, used and expired
 	// tokens all lead to the same error, model.Denied.
@@ -73,6 +77,10 @@ type Peers interface {
 
 	// SetWitness sets the witness that this cluster and a peer share. The witness has to answer.
 	SetWitness(ctx context.Context, by model.Actor, peer model.ClusterID, spec schema.WitnessSpec) error
+
+	// FollowVM makes a machine that another cluster has taken over a copy of the machine there. The data that only this
+	// cluster has is kept in a new machine, which is off.
+	FollowVM(ctx context.Context, by model.Actor, id model.VMID) error
 
 	// ReclaimVM lets a machine start here again after another cluster has taken it over. Unless force is
 	// set, the machine must be off there.

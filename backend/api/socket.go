@@ -23,8 +23,8 @@ const (
 	recheck     = time.Minute
 )
 
-// errSessionEnded closes a socket whose session is no longer good.
-var errSessionEnded = errors.New("the session has ended")
+// errSessionEnded refuses a session that is no longer good, and ends its long requests.
+var errSessionEnded = model.Errorf(model.Unknown, "the session has ended; log in again")
 
 // upgrade turns a request into a websocket after checking its origin. A web page may connect only to the server that it
 // came from. A client that sends no origin is not a web page. It must send a token or a ticket, or use the node's own
@@ -93,8 +93,6 @@ func (s *sender) end(reason error) error {
 	code, text := websocket.CloseNormalClosure, ""
 	switch {
 	case reason == nil:
-	case errors.Is(reason, errSessionEnded):
-		code, text = websocket.ClosePolicyViolation, reason.Error()
 	case errors.Is(reason, errStopping):
 		code, text = websocket.CloseGoingAway, reason.Error()
 	case errors.Is(reason, errTimeUp):

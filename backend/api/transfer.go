@@ -18,23 +18,38 @@ import (
 // chunkTime is how long a client may pause while it sends an upload.
 const chunkTime = time.Minute
 
-// whileClientStays prepares a request that lasts as long as its client stays. The returned context also ends when the
-// server stops, and the server waits for the handler. The handler calls the returned function when it is done.
+// whileClientStays prepares a transfer, which lasts as long as its client stays. The returned context also ends when the user
+// may no longer continue it, or when the server stops, and the server waits for the handler. The handler calls the returned
+// function when it is done.
 func (s *Server) whileClientStays(ctx context.Context) (context.Context, func()) {
-	s.open.Add(1)
-	ctx, cancel := context.WithCancel(ctx)
-	go func() { // ends with ctx, which the returned function ends
-		select {
-		case <-s.stopping:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
-	return ctx, func() { cancel(); s.open.Done() }
+	return s.whileAllowed(ctx, s.mayContinue)
 }
 
-// An upload is a request body that fails when its client stops sending.
+// whileAllowed is whileClientStays for requests that have another condition than transfers.
+func (s *Server) whileAllowed(ctx context.Context, may func(call) bool) (context.Context, func()) {
+	s.open.Add(1)
+	ctx, cancel := context.WithCancelCause(ctx)
+	go func() { cancel(s.untilItEnds(ctx, may)) }() // ends with ctx, which the returned function ends
+	return ctx, func() { cancel(nil); s.open.Done() }
+}
+
+// untilItEnds waits for the end of a request, and returns the reason.
+func (s *Server) untilItEnds(ctx context.Context, may func(call) bool) error {
+	for view := s.Record.Local(); may(callOf(ctx)); view = s.Record.Local() {
+		select {
+		case <-view.Next():
+		case <-s.stopping:
+			return errStopping
+		case <-ctx.Done():
+			return context.Cause(ctx) //nolint:wrapcheck // it is set already
+		}
+	}
+	return errSessionEnded
+}
+
+// An upload is a request body that fails when its client stops sending, or when ctx has ended.
 type upload struct {
+	ctx     context.Context
 	body    io.Reader
 	control *http.ResponseController
 	due     time.Time
@@ -42,6 +57,9 @@ type upload struct {
 }
 
 func (u *upload) Read(p []byte) (int, error) {
+	if err := u.ctx.Err(); err != nil {
+		return 0, err //nolint:wrapcheck // the client left or the node stops
+	}
 	if now := time.Now(); now.After(u.due) {
 		u.due = now.Add(time.Second)
 		if err := u.control.SetReadDeadline(now.Add(chunkTime)); err != nil {
@@ -149,7 +167,7 @@ func (s *Server) importImage(w http.ResponseWriter, req *http.Request) error {
 	defer leave()
 	c := callOf(ctx)
 	out := lines{w: w, control: c.control}
-	body := &upload{body: req.Body, control: c.control}
+	body := &upload{ctx: ctx, body: req.Body, control: c.control}
 	progress := s.progressTo(&out, c)
 	v, err := s.Service.ImportImage(ctx, c.actor(), spec, body, func(e schema.ImportEvent) {
 		if body.ended {
@@ -224,7 +242,7 @@ func (s *Server) putFile(w http.ResponseWriter, req *http.Request) error {
 	ctx, leave := s.whileClientStays(req.Context())
 	defer leave()
 	c := callOf(ctx)
-	kept, err := s.Service.PutFile(ctx, c.actor(), ref, &upload{body: req.Body, control: c.control})
+	kept, err := s.Service.PutFile(ctx, c.actor(), ref, &upload{ctx: ctx, body: req.Body, control: c.control})
 	if err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package api_test
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -10,12 +11,15 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"drystone.example/drystone/backend/api"
 	"drystone.example/drystone/backend/api/apitest"
 	"drystone.example/drystone/backend/api/schema"
 	"drystone.example/drystone/backend/client"
+	"drystone.example/drystone/backend/cluster/meta/command"
 	"drystone.example/drystone/backend/model"
 )
 
@@ -137,4 +141,83 @@ func TestExportVolume(t *testing.T) {
 		r.Service.Set(func(s *apitest.Service) { ended = s.Exports == 0 })
 		return ended
 	})
+}
+
+// A hook is a writer that calls a function once, when the first data arrives.
+type hook struct {
+	once sync.Once
+	call func()
+}
+
+func (h *hook) Write(p []byte) (int, error) {
+	h.once.Do(h.call)
+	return len(p), nil
+}
+
+// Nobody continues to get data after their password was replaced, by any request that lasts as long as its client. The
+// user's next log-in can make the request again.
+func TestTransfersEndWithThePassword(t *testing.T) {
+	r := apitest.New(t)
+	ctx, root := t.Context(), r.Root()
+	for _, name := range []string{"m", "large"} {
+		spec := schema.VMSpec{Name: name, CPUs: 1, Memory: 1 << 30, Disks: []schema.DiskFrom{{Size: 1 << 30}}}
+		if _, err := root.CreateVM(ctx, spec); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := root.CreateVolume(ctx, schema.VolumeSpec{Name: "data", Size: 1 << 30, Copies: 2}); err != nil {
+		t.Fatal(err)
+	}
+	quiet := func(schema.VMExportEvent) {}
+	large, err := r.As(t, model.Admin).ExportVM(ctx, "large", schema.VMExportSpec{Format: schema.ExportQcow2}, quiet)
+	if err != nil {
+		t.Fatal(err)
+	}
+	user := r.Users[model.Admin]
+	replace := func() {
+		hash := command.Keep(model.NewSecret(rand.Text())) // each has another salt
+		r.Apply(t, command.UserPassword{User: user.ID, PasswordHash: hash})
+	}
+	for name, transfer := range map[string]func(ctx context.Context, c *client.Client, begun func()) error{
+		"a volume": func(ctx context.Context, c *client.Client, begun func()) error {
+			return c.Export(ctx, "data", schema.ExportSpec{Kind: schema.ExportNBD}, func(string) { begun() })
+		},
+		"a file": func(ctx context.Context, c *client.Client, begun func()) error {
+			_, err := c.ReadFile(ctx, "m", "monday", "/endless", func(model.Bytes) io.Writer { return &hook{call: begun} })
+			return err
+		},
+		"an export": func(ctx context.Context, c *client.Client, begun func()) error {
+			spec := schema.VMExportSpec{Format: schema.ExportOVA, Path: "/srv/endless"}
+			_, err := c.ExportVM(ctx, "m", spec, func(schema.VMExportEvent) { begun() })
+			return err
+		},
+		"a download": func(ctx context.Context, c *client.Client, begun func()) error {
+			_, err := c.Download(ctx, large.Download.ID, 0, &hook{call: begun})
+			return err
+		},
+		"an upload": func(ctx context.Context, c *client.Client, begun func()) error {
+			pr, pw := io.Pipe()
+			go func() { // ends with the request, which closes the pipe
+				const part = 1 << 16
+				for sent := 0; ; sent += part {
+					if sent == 256*part { // more than the connection buffers, so the server has begun to read
+						begun()
+					}
+					if _, err := pw.Write(make([]byte, part)); err != nil {
+						return
+					}
+				}
+			}()
+			_, err := c.ImportImage(ctx, client.Image{Name: "x", Format: schema.Raw, Size: 1 << 40}, pr, func(schema.ImportEvent) {})
+			return errors.Join(err, pr.Close())
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // without the check, some would never end
+			defer cancel()
+			if err := transfer(ctx, r.As(t, model.Admin), sync.OnceFunc(replace)); err == nil || ctx.Err() != nil {
+				t.Errorf("the transfer continued: %v", err)
+			}
+		})
+	}
 }

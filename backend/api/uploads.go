@@ -112,7 +112,7 @@ func (s *Server) appendUpload(w http.ResponseWriter, req *http.Request) error {
 	ctx, leave := s.whileClientStays(req.Context())
 	defer leave()
 	c := callOf(ctx)
-	u, err := s.Uploads.Append(ctx, c.actor(), id, chunk, &upload{body: req.Body, control: c.control})
+	u, err := s.Uploads.Append(ctx, c.actor(), id, chunk, &upload{ctx: ctx, body: req.Body, control: c.control})
 	if err != nil {
 		return err
 	}

@@ -80,7 +80,9 @@ func TestUploadBrokenOff(t *testing.T) {
 		defer close(ended)
 		if resp, err := r.Web.Client().Do(req); err == nil {
 			_ = resp.Body.Close()
-			t.Error("a request that was broken off was answered")
+			if resp.StatusCode < http.StatusBadRequest {
+				t.Errorf("a request that was broken off was answered with %s", resp.Status)
+			}
 		}
 	}()
 	if _, err := io.WriteString(pw, "image of"); err != nil {
@@ -88,8 +90,8 @@ func TestUploadBrokenOff(t *testing.T) {
 	}
 	// When the request breaks, the node writes the data it has received, which may be only a part.
 	cancel()
+	pw.CloseWithError(context.Canceled) // never fails; without it, the client may wait for more data
 	<-ended
-	pw.CloseWithError(context.Canceled) // never fails
 	rest := "image of a disk."
 	apitest.WaitFor(t, "the node to notice", func() bool {
 		u, err = c.Upload(ctx, u.ID)

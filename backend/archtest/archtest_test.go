@@ -133,7 +133,11 @@ var testsAlso = map[string]string{
 	"agent/local":   "cluster/meta/command",
 	"agent/volumes": "block/server",
 	"agent/guests":  "agent/disks block/server guest/nbd guest/vhost",
-	"sim":           "agent agent/local agent/disks agent/volumes agent/exports agent/images block/volume block/server block/device block/disk cluster/meta cluster/meta/command cluster/meta/state cluster/wire base/iobuf model",
+
+	"protection/failover": "cluster/wire",
+	"protection/pairing":  "agent/local cluster/wire",
+
+	"sim": "agent agent/local agent/disks agent/volumes agent/exports agent/images block/volume block/server block/device block/disk cluster/meta cluster/meta/command cluster/meta/state cluster/wire base/iobuf model",
 }
 
 // owners names the packages that may import an outside dependency.

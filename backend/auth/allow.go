@@ -89,7 +89,6 @@ var least = map[deed]model.Role{
 
 	{View, Audit}:    model.Admin,
 	{View, Token}:    model.Admin,
-	{Create, Token}:  model.Admin,
 	{Delete, Token}:  model.Admin,
 	{Change, Node}:   model.Admin,
 	{Delete, Node}:   model.Admin,
@@ -130,6 +129,8 @@ var least = map[deed]model.Role{
 	{View, User}:   model.Admin,
 	{Create, User}: model.Owner,
 	{Delete, User}: model.Owner,
+
+	{Create, Token}: model.Owner, // root on a node that joins has the rights of an owner
 
 	{View, Snapshot}:   model.Viewer,
 	{Create, Snapshot}: model.Admin,

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"net/http"
 	"net/url"
 
 	"drystone.example/drystone/backend/api/schema"
@@ -20,6 +21,11 @@ func (c *Client) BackupTarget(ctx context.Context, ref string) (schema.BackupTar
 // AddBackupTarget adds a place for backups.
 func (c *Client) AddBackupTarget(ctx context.Context, spec schema.BackupTargetSpec) (schema.NewBackupTarget, error) {
 	return post[schema.NewBackupTarget](ctx, c, "/backup-targets", spec)
+}
+
+// ChangeBackupTarget replaces the access key of a bucket.
+func (c *Client) ChangeBackupTarget(ctx context.Context, ref string, change schema.BackupTargetChange) (out schema.BackupTarget, err error) {
+	return out, c.call(ctx, http.MethodPatch, joinPath("backup-targets", ref), change, &out)
 }
 
 // DeleteBackupTarget removes a backup target. The backups there stay.

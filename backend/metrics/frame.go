@@ -113,7 +113,7 @@ func (s Sample) rows(t Topic, node model.NodeID) []row {
 }
 
 // total adds up the samples of several nodes to one row, without an age.
-func total(id string, samples []Sample) row {
+func total(id string, samples []nodeSample) row {
 	var h Host
 	var r Rate
 	var busy float64
@@ -142,7 +142,7 @@ func (m *Metrics) Frame(t Topic) Frame {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var rows []row
-	var fresh []Sample
+	var fresh []nodeSample
 	var oldest time.Duration
 	for node, s := range m.nodes {
 		if len(s.samples) == 0 {
@@ -152,7 +152,7 @@ func (m *Metrics) Frame(t Topic) Frame {
 		if age > away && t != Nodes {
 			continue
 		}
-		fresh, oldest = append(fresh, last), max(oldest, age)
+		fresh, oldest = append(fresh, nodeSample{node, last}), max(oldest, age)
 		for _, r := range last.rows(t, node) {
 			r.age = age
 			rows = append(rows, r)
@@ -192,39 +192,86 @@ func frame(at int64, columns []string, rows []row) Frame {
 	return f
 }
 
+// historyMost is the largest number of values in a History: five minutes of some 900 guests.
+const historyMost = 1 << 21
+
 // History returns the last seconds of a topic, with one moment per second, oldest first, by this node's clock. If
-// another node's clock differs, the values of that node are shifted by the difference.
+// another node's clock differs, the values of that node are shifted by the difference. In a large cluster, the history is
+// shorter, so that it has at most historyMost values.
 func (m *Metrics) History(t Topic, seconds int) History {
 	seconds = min(max(seconds, 1), kept)
 	end := time.Now().Truncate(interval).UnixMilli()
 	start := end - int64(seconds)*1000
-	m.mu.Lock()
-	defer m.mu.Unlock()
-
-	// slots[i] holds the rows of the second that ends at start + (i+1) s.
-	slots := make([][]row, seconds)
-	samples := make([][]Sample, seconds)
+	// samples[i] holds the samples of the second that ends at start + (i+1) s.
+	samples := make([][]nodeSample, seconds)
 	slot := func(sample Sample) int { return int((sample.At-start+999)/1000) - 1 }
-	for node, s := range m.nodes {
-		recent := s.recent(kept)
+	for node, recent := range m.recent() {
 		for n, sample := range recent {
 			i := slot(sample)
 			if sample.At <= start || i >= seconds || n+1 < len(recent) && slot(recent[n+1]) == i {
 				continue // too old, too new, or not the last one of its second
 			}
-			samples[i] = append(samples[i], sample)
-			slots[i] = append(slots[i], sample.rows(t, node)...)
+			samples[i] = append(samples[i], nodeSample{node, sample})
 		}
 	}
-	if t == Cluster {
-		for i := range slots {
-			slots[i] = nil
-			if len(samples[i]) > 0 {
-				slots[i] = []row{total(m.clusterID(), samples[i])}
-			}
+	samples = newest(t, samples)
+	slots := make([][]row, len(samples))
+	for i, all := range samples {
+		if t == Cluster && len(all) > 0 {
+			slots[i] = []row{total(m.clusterID(), all)}
+			continue
+		}
+		for _, one := range all {
+			slots[i] = append(slots[i], one.rows(t, one.node)...)
 		}
 	}
-	return history(start, columnsOf(t), slots)
+	return history(end-int64(len(slots))*1000, columnsOf(t), slots)
+}
+
+type nodeSample struct {
+	node model.NodeID
+	Sample
+}
+
+// recent returns the samples of all nodes, which nobody changes. So nodes can store new ones while a History is computed.
+func (m *Metrics) recent() map[model.NodeID][]Sample {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	all := make(map[model.NodeID][]Sample, len(m.nodes))
+	for node, s := range m.nodes {
+		all[node] = s.recent(kept)
+	}
+	return all
+}
+
+// newest returns the last seconds that have at most historyMost values in a topic, but at least one.
+func newest(t Topic, samples [][]nodeSample) [][]nodeSample {
+	most, columns := 0, len(columnsOf(t))
+	for i := len(samples) - 1; i >= 0; i-- {
+		rows := 0
+		for _, one := range samples[i] {
+			rows += one.count(t)
+		}
+		most = max(most, rows)
+		if n := len(samples) - i; n > 1 && n*most*columns > historyMost {
+			return samples[i+1:]
+		}
+	}
+	return samples
+}
+
+// count returns the number of rows of a sample in a topic.
+func (s Sample) count(t Topic) int {
+	switch t {
+	case Disks:
+		return len(s.Disks)
+	case Guests:
+		return len(s.Guests)
+	case Volumes:
+		return len(s.Volumes)
+	case Cluster, Nodes:
+	}
+	return 1
 }
 
 func history(start int64, columns []string, slots [][]row) History {

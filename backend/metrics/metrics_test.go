@@ -364,3 +364,26 @@ func BenchmarkSample(b *testing.B) {
 		}
 	}
 }
+
+// In a large cluster, a history is shorter instead of larger. It ends with the newest second.
+func TestHistoryIsBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := New(Config{Self: 1, Log: slog.New(slog.DiscardHandler), Dir: t.TempDir()})
+		guests := make([]Guest, 5000)
+		for i := range guests {
+			guests[i].ID = model.VMID(i + 1)
+		}
+		for range kept {
+			time.Sleep(interval)
+			m.add(1, []Sample{{At: time.Now().UnixMilli(), Guests: guests}})
+		}
+		h := m.History(Guests, kept)
+		values := len(h.Series) * len(h.T) * len(h.IDs)
+		if len(h.IDs) != len(guests) || values > historyMost || values < historyMost/2 || h.T[len(h.T)-1] != time.Now().UnixMilli() {
+			t.Errorf("%d seconds of %d guests are %d values, want up to %d", len(h.T), len(h.IDs), values, historyMost)
+		}
+		if n := len(m.History(Nodes, kept).T); n != kept {
+			t.Errorf("the history of one node has %d seconds, want %d", n, kept)
+		}
+	})
+}

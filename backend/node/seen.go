@@ -5,8 +5,7 @@ import (
 	"io/fs"
 	"os"
 
-	"drystone.example/drystone/backend/block/device"
-	"drystone.example/drystone/backend/block/disk"
+	"drystone.example/drystone/backend/agent/disks"
 )
 
 // newestEntrySeen returns the index of the newest entry of the record that this node is known to have had, from
@@ -15,26 +14,16 @@ import (
 // restored from a backup.
 func (n *node) newestEntrySeen() (uint64, error) {
 	var newest uint64
-	look := func(id disk.Identity) {
+	found, err := disks.Identify(n.cfg.Disks, len(n.cfg.Devices) > 0) // the agent reports disks that are left out
+	if err != nil {
+		n.log.Warn("devices were not searched for the newest record entry", "err", err)
+	}
+	for _, id := range found {
 		if id.Cluster == n.cfg.Cluster && id.Opening.Node == n.cfg.ID {
 			newest = max(newest, id.Opening.Claimed, id.Opening.Known)
 		}
 	}
-	for _, path := range n.cfg.Disks {
-		if id, err := disk.Identify(path); err == nil { // the agent reports errors of the others
-			look(id)
-		}
-	}
-	if len(n.cfg.Devices) > 0 {
-		found, err := device.Find()
-		if err != nil {
-			n.log.Warn("devices were not searched for the newest record entry", "err", err)
-		}
-		for _, d := range found {
-			look(d.Disk)
-		}
-	}
-	_, err := os.Stat(n.dir.Bootstrap())
+	_, err = os.Stat(n.dir.Bootstrap())
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"drystone.example/drystone/backend/agent/local"
 	"drystone.example/drystone/backend/api/schema"
@@ -12,6 +14,7 @@ import (
 	"drystone.example/drystone/backend/guest/cidata"
 	"drystone.example/drystone/backend/model"
 	"drystone.example/drystone/backend/protection/depot"
+	"drystone.example/drystone/backend/protection/replica"
 )
 
 // restoreKind is the kind of the tasks that restore a machine from a backup.
@@ -37,6 +40,9 @@ func (s *Service) RestoreBackup(ctx context.Context, by model.Actor, spec schema
 	if err != nil {
 		return schema.Task{}, err
 	}
+	if err := s.mayKeepIdentity(ctx, view, from, spec); err != nil {
+		return schema.Task{}, err
+	}
 	return taskOf(s.Agent.Do(by, restoreKind, spec.Name, func(ctx context.Context, work *local.Work) error { //nolint:contextcheck // a task outlives the request
 		vm, err := s.restore(ctx, by, from, spec, work)
 		if err != nil || !spec.Start {
@@ -45,6 +51,29 @@ func (s *Service) RestoreBackup(ctx context.Context, by model.Actor, spec schema
 		_, err = s.start(ctx, by, vm, 0)
 		return err
 	})), nil
+}
+
+// mayKeepIdentity refuses to restore a machine with its identity while a paired cluster has it. The restored machine would
+// stop the one there.
+func (s *Service) mayKeepIdentity(ctx context.Context, view *state.View, b foundBackup, spec schema.BackupRestore) error {
+	if !spec.KeepIdentity {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	peers := view.Peers()
+	there := make([]replica.Presence, len(peers)) // empty if the cluster does not answer
+	var all sync.WaitGroup
+	for i, p := range peers {
+		all.Go(func() { there[i], _ = replica.Ask(ctx, s.Dial, p, b.VM) })
+	}
+	all.Wait()
+	for i, p := range peers {
+		if there[i].Here {
+			return model.Errorf(model.Conflict, "the cluster %s has the machine %s, which would stop there; restore it without --keep-identity, or first delete it at %s", p.Name, b.Name, p.Name)
+		}
+	}
+	return nil
 }
 
 // chooseBackup finds the backup that a request asks for.
@@ -61,6 +90,11 @@ func (s *Service) chooseBackup(ctx context.Context, spec schema.BackupRestore) (
 			return b, problems[0]
 		}
 		return b, model.Errorf(model.NotFound, "there is no backup of %s", strings.TrimSuffix(spec.Machine+"@"+spec.Snapshot, "@"))
+	}
+	if here, err := s.Record.Local().FindVM(spec.Machine); err == nil { // a machine that was deleted may have had the name too
+		if own := slices.DeleteFunc(slices.Clone(all), func(f foundBackup) bool { return f.VM != here.ID }); len(own) > 0 {
+			all = own
+		}
 	}
 	b = all[len(all)-1]
 	if slices.ContainsFunc(all, func(f foundBackup) bool { return f.VM != b.VM }) {
@@ -128,6 +162,9 @@ func (s *Service) restore(ctx context.Context, by model.Actor, from foundBackup,
 		cmd.Machine.Disks[i].Volume = volumes[cmd.Machine.Disks[i].Volume]
 	}
 	cmd.Machine.NVRAM, cmd.Machine.TPM = volumes[cmd.Machine.NVRAM], volumes[cmd.Machine.TPM]
+	if err := s.mayKeepIdentity(ctx, view, from, spec); err != nil { // a cluster may have returned meanwhile
+		return vm, err
+	}
 	return command.Apply(ctx, s.Record, by, cmd)
 }
 

@@ -9,12 +9,14 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"drystone.example/drystone/backend/agent/local"
 	"drystone.example/drystone/backend/api/schema"
 	"drystone.example/drystone/backend/cluster/meta/command"
 	"drystone.example/drystone/backend/cluster/meta/state"
+	"drystone.example/drystone/backend/cluster/wire"
 	"drystone.example/drystone/backend/model"
 	"drystone.example/drystone/backend/protection/backup"
 	"drystone.example/drystone/backend/protection/depot"
@@ -24,17 +26,20 @@ import (
 // verifyKind is the kind of the tasks that verify a backup target.
 const verifyKind = "backup.verify"
 
-// listTime bounds a request to a backup target while a user waits.
+// listTime bounds a request to a backup target while a user waits, and the time to open a target.
 const listTime = 45 * time.Second
 
 func (s *Service) buildBackups() {
 	s.backups = backup.New(backup.Config{
 		Self: s.Node.ID, Meta: s.Record, Agent: s.Agent, Up: s.Up, Open: s.openDepot, Scratch: s.Dir.Scratch(), Log: s.Log,
 	})
+	wire.Handle(s.Wire, callOpenTarget, s.handleOpenTarget)
 }
 
 // openDepot opens a backup target from this node.
 func (s *Service) openDepot(ctx context.Context, t model.BackupTarget) (*depot.Depot, error) {
+	ctx, cancel := context.WithTimeout(ctx, listTime)
+	defer cancel()
 	store, err := s.openStore(ctx, t, false)
 	if err != nil {
 		return nil, err
@@ -55,12 +60,18 @@ func (s *Service) openStore(ctx context.Context, t model.BackupTarget, create bo
 	if err := s.exportDir(t.Folder); err != nil {
 		return nil, err
 	}
+	if create {
+		if err := checkMounted(t.Folder); err != nil {
+			return nil, err
+		}
+	}
 	return depot.OpenFolder(ctx, filepath.Dir(t.Folder), filepath.Base(t.Folder), create)
 }
 
 // backupServer returns an error for addresses that no S3 server can have: those of this server and of the cluster's
 // members, and link-local addresses, at which clouds offer credentials to machines.
 func backupServer(a netip.Addr, members []model.Node) error {
+	a = fetch.Destination(a)
 	member := slices.ContainsFunc(members, func(rec model.Node) bool {
 		own, err := netip.ParseAddr(rec.Address)
 		return err == nil && own.Unmap() == a
@@ -107,13 +118,38 @@ func (s *Service) AddBackupTarget(ctx context.Context, by model.Actor, spec sche
 		return t, model.Secret{}, err
 	}
 	t.Depot = d.ID().String()
-	_, err = s.Record.Apply(ctx, by, command.BackupTargetSet{
-		Target: t, SecretKey: command.Keep(t.SecretKey), RecoveryKey: command.Keep(t.RecoveryKey),
-	})
+	if fresh {
+		err = s.checkElsewhere(ctx, t)
+	}
+	if err == nil {
+		_, err = s.Record.Apply(ctx, by, command.BackupTargetSet{
+			Target: t, SecretKey: command.Keep(t.SecretKey), RecoveryKey: command.Keep(t.RecoveryKey),
+		})
+	}
 	if err != nil && fresh { // no user has received its key
 		err = errors.Join(err, d.Abandon(context.WithoutCancel(ctx)))
 	}
 	return t, key, err
+}
+
+// ChangeBackupTarget replaces the access key of a bucket, if the new key opens the backups.
+func (s *Service) ChangeBackupTarget(ctx context.Context, by model.Actor, t model.BackupTarget, change schema.BackupTargetChange) (model.BackupTarget, error) {
+	if t.Folder != "" {
+		return t, model.Errorf(model.Invalid, "the backup target %q is a folder, which has no access key", t.Name)
+	}
+	t.AccessKey, t.SecretKey = change.AccessKey, model.NewSecret(change.SecretKey)
+	if err := t.Validate(); err != nil {
+		return t, err
+	}
+	d, err := s.openDepot(ctx, t)
+	if err != nil {
+		return t, err
+	}
+	defer d.Close() //nolint:errcheck // it was only read
+	_, err = s.Record.Apply(ctx, by, command.BackupTargetSet{
+		Target: t, SecretKey: command.Keep(t.SecretKey), RecoveryKey: command.Keep(t.RecoveryKey),
+	})
+	return t, err
 }
 
 // VerifyBackupTarget begins to read and check all data at a backup target, and returns the task.
@@ -143,32 +179,67 @@ func (s *Service) VerifyBackupTarget(_ context.Context, by model.Actor, t model.
 	})), nil
 }
 
-// BackupUsage returns the used and the free space of a backup target.
-func (s *Service) BackupUsage(ctx context.Context, t model.BackupTarget) (out schema.BackupUsage, err error) {
-	ctx, cancel := context.WithTimeout(ctx, listTime)
+// atTarget has the work that several users of a backup target share.
+type atTarget struct {
+	backups shared[[]depot.Listed]
+	usage   shared[schema.BackupUsage]
+}
+
+type atTargets struct {
+	mu sync.Mutex // guards by
+	by map[model.BackupTargetID]*atTarget
+}
+
+// sharedAt returns the shared work at a target, and forgets targets that were removed.
+func (s *Service) sharedAt(t model.BackupTarget) *atTarget {
+	view := s.Record.Local()
+	s.targets.mu.Lock()
+	defer s.targets.mu.Unlock()
+	now := map[model.BackupTargetID]*atTarget{t.ID: {}}
+	for id, work := range s.targets.by {
+		if _, gone := view.BackupTarget(id); gone == nil {
+			now[id] = work
+		}
+	}
+	s.targets.by = now
+	return now[t.ID]
+}
+
+// listAll lists all backups at a target. The first list reads the head of each backup, so it may take minutes.
+func (s *Service) listAll(ctx context.Context, t model.BackupTarget) ([]depot.Listed, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, listTime, model.Errorf(model.Unavailable, "the backups at %s are still being listed; try again in a minute", t.Name))
 	defer cancel()
-	d, err := s.openDepot(ctx, t)
-	if err != nil {
+	return s.sharedAt(t).backups.get(ctx, func(ctx context.Context, last []depot.Listed) ([]depot.Listed, error) {
+		d, err := s.openDepot(ctx, t)
+		if err != nil {
+			return nil, err
+		}
+		defer d.Close() //nolint:errcheck // it was only read
+		return d.ListAgain(ctx, last)
+	})
+}
+
+// BackupUsage returns the used and the free space of a backup target.
+func (s *Service) BackupUsage(ctx context.Context, t model.BackupTarget) (schema.BackupUsage, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, listTime, model.Errorf(model.Unavailable, "the space at %s is still being counted; try again in a minute", t.Name))
+	defer cancel()
+	return s.sharedAt(t).usage.get(ctx, func(ctx context.Context, _ schema.BackupUsage) (out schema.BackupUsage, err error) {
+		d, err := s.openDepot(ctx, t)
+		if err != nil {
+			return out, err
+		}
+		defer d.Close() //nolint:errcheck // it was only read
+		u, err := d.Usage(ctx)
+		if out.Used = u.Used; u.Limited {
+			out.Free = &u.Free
+		}
 		return out, err
-	}
-	defer d.Close() //nolint:errcheck // it was only read
-	u, err := d.Usage(ctx)
-	if out.Used = u.Used; u.Limited {
-		out.Free = &u.Free
-	}
-	return out, err
+	})
 }
 
 // DeleteBackup deletes a backup. The deletion is recorded first.
 func (s *Service) DeleteBackup(ctx context.Context, by model.Actor, t model.BackupTarget, id string, newest bool) error {
-	ctx, cancel := context.WithTimeout(ctx, listTime)
-	defer cancel()
-	d, err := s.openDepot(ctx, t)
-	if err != nil {
-		return err
-	}
-	defer d.Close() //nolint:errcheck // the deletion itself has succeeded or failed before
-	all, err := d.List(ctx, 0)
+	all, err := s.listAll(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -182,6 +253,13 @@ func (s *Service) DeleteBackup(ctx context.Context, by model.Actor, t model.Back
 	if !later && b.Err == nil && !newest {
 		return model.Errorf(model.Conflict, "%s@%s is the newest backup of the machine at %s; to delete it nevertheless, confirm that it is the newest (--newest)", name, snapshot, t.Name)
 	}
+	ctx, cancel := context.WithTimeout(ctx, listTime)
+	defer cancel()
+	d, err := s.openDepot(ctx, t)
+	if err != nil {
+		return err
+	}
+	defer d.Close() //nolint:errcheck // the deletion itself has succeeded or failed before
 	if _, err := s.Record.Apply(ctx, by, command.BackupDelete{Target: t.ID, Machine: name, Backup: snapshot}); err != nil {
 		return err
 	}
@@ -260,51 +338,40 @@ func (s *Service) findBackups(ctx context.Context, machine, target string) (out 
 		}
 		targets = []model.BackupTarget{one}
 	}
-	var vm model.VMID // the store finds a machine's backups fastest by the machine's identifier
+	var vm model.VMID
 	if here, err := view.FindVM(machine); err == nil {
 		vm = here.ID
 	} else if id, err := model.ParseID[model.VMID](machine); err == nil {
 		vm = id
 	}
-	for _, t := range targets {
-		found, err := s.backupsAt(ctx, t, machine, vm)
-		if err != nil && target != "" {
-			return nil, nil, err
-		}
-		if err != nil {
-			problems = append(problems, model.Errorf(model.CodeOf(err), "the backups at %s are not listed: %s", t.Name, local.Sentence(err)))
-		}
-		out = append(out, found...)
+	lists, failed := make([][]depot.Listed, len(targets)), make([]error, len(targets))
+	var all sync.WaitGroup
+	for i, t := range targets {
+		all.Go(func() { lists[i], failed[i] = s.listAll(ctx, t) })
 	}
-	slices.SortStableFunc(out, func(a, b foundBackup) int { return a.Taken.Compare(b.Taken) })
+	all.Wait()
+	for i, t := range targets {
+		if err := failed[i]; err != nil {
+			if target != "" {
+				return nil, nil, err
+			}
+			problems = append(problems, model.Errorf(model.CodeOf(err), "the backups at %s are not listed: %s", t.Name, local.Sentence(err)))
+			continue
+		}
+		for _, l := range lists[i] {
+			if isBackupOf(l, machine, vm) {
+				out = append(out, foundBackup{l, t})
+			}
+		}
+	}
+	slices.SortStableFunc(out, func(a, b foundBackup) int { return a.Age(b.Listed) })
 	return out, problems, nil
 }
 
-// backupsAt lists the backups of a machine by its identifier or, if there are none, by its name.
-func (s *Service) backupsAt(ctx context.Context, t model.BackupTarget, machine string, vm model.VMID) (out []foundBackup, err error) {
-	ctx, cancel := context.WithTimeout(ctx, listTime)
-	defer cancel()
-	d, err := s.openDepot(ctx, t)
-	if err != nil {
-		return nil, err
-	}
-	defer d.Close() //nolint:errcheck // it was only read
-	var list []depot.Listed
-	if vm != 0 {
-		if list, err = d.List(ctx, vm); err != nil {
-			return nil, err
-		}
-	}
-	if len(list) == 0 {
-		if list, err = d.List(ctx, 0); err != nil {
-			return nil, err
-		}
-		list = slices.DeleteFunc(list, func(l depot.Listed) bool { return machine != "" && !strings.EqualFold(l.Name, machine) })
-	}
-	for _, l := range list {
-		out = append(out, foundBackup{l, t})
-	}
-	return out, nil
+// isBackupOf reports whether a backup belongs to a machine, given by the name that the backup shows or by the identifier. A
+// machine that was deleted may have had the name too. An empty name stands for all machines.
+func isBackupOf(l depot.Listed, machine string, vm model.VMID) bool {
+	return machine == "" || l.VM == vm || strings.EqualFold(l.Name, machine)
 }
 
 // BackupVM begins to make a backup of a machine as it is now.
@@ -336,7 +403,8 @@ func (s *Service) BackupVM(ctx context.Context, by model.Actor, id model.VMID, t
 			return err
 		}
 		then := model.Moment{Name: snaps[0].Name, Created: snaps[0].Created, Quiesced: snaps[0].Quiesced, Snapshots: snaps}
-		_, err = s.backups.Write(ctx, d, view, vm, then, "now-"+then.Created.UTC().Format("2006-01-02-150405"), work.Progress)
+		name := "now-" + then.Created.UTC().Format("2006-01-02-150405")
+		_, err = s.backups.Write(ctx, t.ID, d, view, vm, then, name, work.Progress)
 		return err
 	})), nil
 }

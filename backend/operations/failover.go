@@ -10,6 +10,7 @@ import (
 	"drystone.example/drystone/backend/api/schema"
 	"drystone.example/drystone/backend/cluster/meta/command"
 	"drystone.example/drystone/backend/cluster/meta/state"
+	"drystone.example/drystone/backend/cluster/placement"
 	"drystone.example/drystone/backend/guest/console"
 	"drystone.example/drystone/backend/model"
 	"drystone.example/drystone/backend/protection/failover"
@@ -18,7 +19,7 @@ import (
 // buildFailover makes the part that moves machines to and from other clusters.
 func (s *Service) buildFailover() {
 	s.failover = failover.New(failover.Config{
-		Meta: s.Record, Dial: s.Dial, Log: s.Log, Hosts: s.Hosts, Room: s.RoomForNew, CutDue: s.Agent.Guests.SnapshotDue,
+		Meta: s.Record, Dial: s.Dial, Log: s.Log, Hosts: s.Hosts, Room: s.RoomForNew, RoomToKeep: s.roomToKeep, CutDue: s.Agent.Guests.SnapshotDue,
 		Start: func(ctx context.Context, vm model.VM) error {
 			_, err := s.start(ctx, model.System, vm, 0)
 			return err
@@ -60,13 +61,18 @@ func (s *Service) buildFailover() {
 	})
 }
 
+// roomToKeep returns an error if no machine may be made that keeps present data.
+func (s *Service) roomToKeep(ctx context.Context) error {
+	return placement.RoomToKeep(s.Agent.PlacementDisks(ctx))
+}
+
 // cloneAside clones the present state of a machine. The clone is disconnected from all networks.
 func (s *Service) cloneAside(ctx context.Context, vm model.VM, name string) error {
 	view, err := s.Record.View(ctx)
 	if err != nil {
 		return err
 	}
-	if err := s.RoomForNew(ctx); err != nil {
+	if err := s.roomToKeep(ctx); err != nil {
 		return err
 	}
 	c := guests.VMClone{ID: model.NewID[model.VMID](), Name: name, VM: vm.ID, Disconnected: true}
@@ -84,7 +90,7 @@ func (s *Service) cloneCopy(ctx context.Context, r model.Replica, then model.Mom
 	if err != nil {
 		return err
 	}
-	if err := s.RoomForNew(ctx); err != nil {
+	if err := s.roomToKeep(ctx); err != nil {
 		return err
 	}
 	_, err = s.cloneReplica(ctx, model.System, view, r, then, guests.VMClone{ID: id, Name: name, VM: r.VM, Networks: on, Disconnected: true})
@@ -111,6 +117,7 @@ func (s *Service) BeginFailover(ctx context.Context, by model.Actor, spec schema
 	}
 	return s.failover.Begin(ctx, by, failover.Request{
 		Ref: spec.Ref, Kind: spec.Kind, Key: spec.Key, Commit: spec.Commit, Points: points, Accept: spec.Accept,
+		Off: spec.Off, Disconnected: spec.Disconnected,
 	})
 }
 

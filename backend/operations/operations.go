@@ -42,6 +42,7 @@ type Service struct {
 	Config
 
 	backups  *backup.Maker
+	targets  atTargets
 	failover *failover.Executor
 	files    *guestfs.Pool
 	cuts     cuts
@@ -80,7 +81,7 @@ func (s *Service) PeerRoutes() []replica.Route { return s.failover.Routes() }
 func (s *Service) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { s.sweepCuts(ctx); return nil })
-	group.Go(func() error { s.sweepStages(); return nil })
+	go s.sweepStages() // nobody waits for it, because a file system may never answer
 	group.Go(func() error { s.rebooting(ctx); return nil })
 	group.Go(func() error { s.files.Run(ctx); return nil })
 	group.Go(func() error { return s.backups.Run(ctx) })

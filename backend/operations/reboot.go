@@ -112,6 +112,9 @@ func (s *Service) rebooting(ctx context.Context) {
 // rebootNow reboots the node. It returns nil when this daemon is asked to end for the reboot. ctx lasts as long as
 // the daemon. asked ends with ctx, or when a user cancels the task.
 func (s *Service) rebootNow(ctx, asked context.Context, by model.Actor, work *local.Work) error {
+	if err := s.noteReboot(asked, by, false); err != nil {
+		return err
+	}
 	if err := s.drainBeforeReboot(asked, by); err != nil {
 		return err
 	}
@@ -192,25 +195,36 @@ func (s *Service) staying(ctx context.Context) (left int, moves bool) {
 	return left, moves
 }
 
-// rebooted ends the drain that a reboot of this node began, unless a user has changed the drain meanwhile. It tries
-// again until the cluster has a majority, or ctx ends.
+// noteReboot records that this node begins to reboot, or that the reboot has ended. Only one node reboots at a time.
+func (s *Service) noteReboot(ctx context.Context, by model.Actor, done bool) error {
+	view, err := s.Record.View(ctx)
+	if err != nil || command.Supported(command.KindNodeReboot, view.Level()) != nil {
+		return err // below that level, the record does not know of reboots
+	}
+	if self, err := view.Node(s.Node.ID); err != nil || done && self.Rebooting.IsZero() {
+		return err
+	}
+	_, err = s.Record.Apply(ctx, by, command.NodeReboot{Node: s.Node.ID, Done: done})
+	return err
+}
+
+// rebooted records the end of this node's reboot. It also ends the drain that the reboot began, unless a user has changed
+// the drain meanwhile. It tries again until the cluster has a majority, or ctx ends.
 func (s *Service) rebooted(ctx context.Context) {
 	var note rebootNote
 	text, err := os.ReadFile(s.Dir.Reboot())
-	if errors.Is(err, os.ErrNotExist) {
-		return
-	}
+	drained := !errors.Is(err, os.ErrNotExist)
 	if err == nil {
 		err = json.Unmarshal(text, &note)
 	}
-	if err != nil {
+	if err != nil && drained {
 		s.Log.Warn("note about a reboot cannot be read", "err", err)
 	}
 	for {
-		if err := s.endDrain(ctx, note); err == nil {
+		if err := s.endReboot(ctx, drained, note); err == nil {
 			break
 		} else if ctx.Err() == nil {
-			s.Log.Debug("drain of a reboot has not ended yet", "err", err)
+			s.Log.Debug("end of a reboot is not recorded yet", "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -218,14 +232,20 @@ func (s *Service) rebooted(ctx context.Context) {
 		case <-time.After(time.Second):
 		}
 	}
+	if !drained {
+		return
+	}
 	if err := os.Remove(s.Dir.Reboot()); err != nil {
 		s.Log.Warn("note about a reboot was not removed", "err", err)
 	}
 }
 
-func (s *Service) endDrain(ctx context.Context, note rebootNote) error {
+func (s *Service) endReboot(ctx context.Context, drained bool, note rebootNote) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
+	if err := s.noteReboot(ctx, model.System, true); err != nil || !drained {
+		return err
+	}
 	view, err := s.Record.View(ctx)
 	if err != nil {
 		return err

@@ -3,6 +3,7 @@ package operations
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	"drystone.example/drystone/backend/agent/guests"
@@ -11,6 +12,7 @@ import (
 	"drystone.example/drystone/backend/cluster/meta/command"
 	"drystone.example/drystone/backend/cluster/meta/state"
 	"drystone.example/drystone/backend/model"
+	"drystone.example/drystone/backend/protection/failover"
 	"drystone.example/drystone/backend/protection/replica"
 )
 
@@ -36,6 +38,13 @@ func (s *Service) RestoreReplica(ctx context.Context, by model.Actor, id model.V
 	if spec.Takeover {
 		if err := s.mayTakeOver(ctx, view, r, spec.Force); err != nil {
 			return vm, err
+		}
+		if _, err := view.Peer(r.Peer); err == nil && view.Level() >= command.Since["failover.begin.failover.machines.off"].Level {
+			take := failover.Request{Ref: id.String(), Disconnected: spec.Disconnected}
+			if spec.Snapshot != "" {
+				take.Points.Of = map[string]string{id.String(): spec.Snapshot}
+			}
+			return s.failover.TakeOver(ctx, by, take)
 		}
 	} else {
 		c.ID, c.Name = model.NewID[model.VMID](), spec.Name
@@ -86,8 +95,11 @@ func (s *Service) mayTakeOver(ctx context.Context, view *state.View, r model.Rep
 		}
 	}
 	peer, err := view.Peer(r.Peer)
-	if err != nil || force {
-		return nil // a cluster that is no longer paired cannot be asked
+	switch {
+	case force:
+		return nil
+	case err != nil:
+		return model.Errorf(model.Conflict, "the cluster that runs the machine %s is not paired with this one any more, so it cannot be asked whether the machine is off there; if you know that it is, use force: drystone replica takeover %s --force", r.Name, r.Name)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
@@ -98,11 +110,43 @@ func (s *Service) mayTakeOver(ctx context.Context, view *state.View, r model.Rep
 	return nil
 }
 
+// FollowVM makes a machine that another cluster has taken over a copy of the machine there. The data that only this
+// cluster has is kept in a new machine, which is off.
+func (s *Service) FollowVM(ctx context.Context, by model.Actor, id model.VMID) error {
+	view, vm, err := s.findVM(ctx, id)
+	if err != nil {
+		return err
+	}
+	if f, moving := view.FailoverOf(id); moving && f.State == model.FailoverGiven {
+		return s.failover.Follow(ctx, f)
+	}
+	if vm.TakenBy != 0 && vm.Power == model.PowerOff && !vm.Runs() { // otherwise the command is refused
+		end := fmt.Sprintf("-lost-%d", vm.Term)
+		name := vm.Name[:min(len(vm.Name), model.MaxName-len(end))] + end
+		if _, err := view.FindVM(name); err != nil {
+			if err := s.cloneAside(ctx, vm, name); err != nil {
+				return err
+			}
+		}
+	}
+	_, err = s.Record.Apply(ctx, by, command.ReplicaFollow{VM: id})
+	return err
+}
+
 // ReclaimVM lets a machine start here again after another cluster has taken it over.
 func (s *Service) ReclaimVM(ctx context.Context, by model.Actor, id model.VMID, force bool) (model.VM, error) {
 	view, vm, err := s.findVM(ctx, id)
 	if err != nil {
 		return model.VM{}, err
+	}
+	if f, moving := view.FailoverOf(id); moving {
+		returned, err := s.failover.Reclaim(ctx, f)
+		if err != nil {
+			return vm, err
+		}
+		if returned {
+			return s.Record.Local().VM(id)
+		}
 	}
 	there := replica.Presence{Term: vm.Term + 1}
 	if peer, err := view.Peer(vm.TakenBy); err == nil && vm.TakenBy != 0 {
@@ -110,6 +154,8 @@ func (s *Service) ReclaimVM(ctx context.Context, by model.Actor, id model.VMID, 
 		defer cancel()
 		asked, err := replica.Ask(ctx, s.Dial, peer, id)
 		switch {
+		case err == nil && asked.Failover != "" && !force: // which has not told this cluster yet
+			return vm, model.Errorf(model.Conflict, "a failover has moved the machine %q to %s; to get it back, run there: drystone dr undo %s", vm.Name, peer.Name, asked.Failover)
 		case err == nil && asked.On && !force:
 			return vm, model.Errorf(model.Conflict, "the machine %q is on at %s; stop it there first", vm.Name, peer.Name)
 		case err != nil && !force:

@@ -143,7 +143,11 @@ func (s *Service) Export(ctx context.Context, _ model.Actor, e api.Export, ready
 func (s *Service) undo(ctx context.Context, by model.Actor, cmd command.Command) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 15*time.Second)
 	defer cancel()
-	if _, err := s.Record.Apply(ctx, by, cmd); err != nil && model.CodeOf(err) != model.NotFound {
+	_, err := s.Record.Apply(ctx, by, cmd)
+	if code := model.CodeOf(err); code == model.Denied || code == model.Unknown { // the user has lost the right, or the account, meanwhile
+		_, err = s.Record.Apply(ctx, model.System, cmd)
+	}
+	if err != nil && model.CodeOf(err) != model.NotFound {
 		s.Log.Warn("leftovers of a failed request were not removed", "object", cmd.Object(), "err", err)
 	}
 }

@@ -2,7 +2,7 @@
 // there, and taken over.
 import { expect, test } from '@playwright/test';
 import { startBeside, startWitness } from './beside';
-import { choose, clean, go, logIn, signIn } from './cluster';
+import { API, choose, clean, go, logIn, signIn, tokenOf } from './cluster';
 
 test('a machine is copied to a paired cluster, restored and taken over there', async ({
   page: here,
@@ -93,13 +93,15 @@ test('a machine is copied to a paired cluster, restored and taken over there', a
     await expect(there.getByRole('heading', { level: 1, name: 'shop-test' })).toBeVisible();
 
     await go(there, '#/c/here/protection');
-    await choice('Take over');
-    const takeover = there.getByRole('dialog', { name: /^Take shop over from / });
-    await takeover.getByLabel('Start it then').uncheck(); // this cluster has no guests
-    await takeover.getByLabel('Type shop').fill('shop');
-    await clean(there, 'take a machine over');
-    await takeover.getByRole('button', { name: 'Take over' }).click();
-    await expect(there.getByRole('heading', { level: 1, name: 'shop' })).toBeVisible();
+    await choice('Rehearse, move or recover');
+    await there.locator('[data-choice=planned] input').check();
+    await there.locator('[data-step=happened] button[type=submit]').click();
+    await expect(there.locator('[data-choice=shop] input')).toBeChecked();
+
+    // A script takes the machine over with the older request.
+    const north = new API(there.request, await tokenOf(there), other);
+    const copies = await north.json<{ items: { id: string }[] }>('GET', '/replicas');
+    await north.call('POST', `/replicas/${copies.items[0]?.id ?? ''}/restore`, { takeover: true });
 
     await expect(here.getByText('north has taken shop over')).toBeVisible();
     await clean(here, 'a machine that was taken over');
@@ -108,11 +110,11 @@ test('a machine is copied to a paired cluster, restored and taken over there', a
     await reclaim.getByRole('button', { name: 'Let it start' }).click();
     await expect(here.getByText('north has taken shop over')).toHaveCount(0);
 
+    await api.call('DELETE', '/vms/shop'); // it is copied to north again
     await go(here, '#/c/here/protection');
     await actOnPeer('End the pairing');
     await here.getByRole('dialog').getByRole('button', { name: 'End the pairing' }).click();
     await expect(here.locator('[data-peer=north]')).toHaveCount(0);
-    await api.call('DELETE', '/vms/shop');
   } finally {
     await there.close();
     other.stop();

@@ -102,6 +102,15 @@ func TestBackup(t *testing.T) {
 		t.Error("no backup is refused, though one is damaged")
 	}
 	eventually(t, patience, "nothing is left of what was refused", func() bool { return !strings.Contains(c.must("volume", "list"), "bad-") })
+	c.must("backup", "now", "web")
+	if err := os.RemoveAll(filepath.Join(place, "packs")); err != nil {
+		t.Fatal(err)
+	}
+	c.must("backup", "now", "web")
+	c.must("backup", "restore", "web", "again")
+	if c.first("again-disk1") != c.first("web-disk1") {
+		t.Error("the backup after a loss of data at the target is restored as something else")
+	}
 }
 
 // revertsToBackups reverts a machine to the older of two backups, and then back to its previous state.
@@ -159,6 +168,13 @@ func (c *cluster) deletesBackups(sums map[string]string) {
 	all := slices.DeleteFunc(get[backups](c, "backup", "list", "web").Items, func(b backup) bool { return sums[b.Snapshot] != "" })
 	if len(all) != 2 {
 		c.t.Fatalf("there are %d new backups, want 2", len(all))
+	}
+	for snapshot, want := range sums { // of a machine that had this name
+		c.must("backup", "restore", "web@"+snapshot, "old")
+		if c.first("old-disk1") != want {
+			c.t.Errorf("%s is restored as something else while another machine has its name", snapshot)
+		}
+		c.must("vm", "delete", "old", "--yes")
 	}
 	newest := "web@" + all[1].ID // both may be of one second, and have one name
 	if r := c.run("backup", "delete", newest); r.status != 1 || !strings.Contains(r.errs, "newest") {

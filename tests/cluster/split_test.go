@@ -129,6 +129,14 @@ func TestBothSidesRun(t *testing.T) {
 	if r := north.run("vm", "show", kept); r.status != 0 {
 		t.Errorf("what db wrote at north is not kept as %q: %v", kept, r)
 	}
+	report := get[struct {
+		Machines []struct {
+			Lost float64 `json:"lost_seconds"`
+		}
+	}](north, "dr", "report", "db")
+	if report.Machines[0].Lost != 0 {
+		t.Errorf("db has its own data at south again, and the report misses %v s of it", report.Machines[0].Lost)
+	}
 
 	south.must("dr", "resolve", "web", "--keep", "there", "--yes")
 	north.comes("web", "done")

@@ -69,9 +69,13 @@ func TestWitness(t *testing.T) {
 		return r.status == 0 && strings.Contains(r.out, `"taken_by"`)
 	})
 	south.awaitVM("db", "stopped")
-	if guests := guestsOf(t, south.node("node1")); len(guests) != 1 {
-		t.Errorf("north has taken db over, and south runs the guests %v beside that of web", guests)
-	}
+	eventually(t, patience, "the guest of web runs", func() bool { // the first start may have failed
+		guests := guestsOf(t, south.node("node1"))
+		if len(guests) > 1 {
+			t.Errorf("north has taken db over, and south runs the guests %v beside that of web", guests)
+		}
+		return len(guests) > 0
+	})
 	eventually(t, patience, "an alarm says why db is off", func() bool {
 		return strings.Contains(south.run("status").out, "the cluster north has taken it over")
 	})

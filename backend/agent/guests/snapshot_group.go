@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"drystone.example/drystone/backend/agent/volumes"
@@ -40,9 +41,13 @@ func (a *Agent) SnapshotVM(ctx context.Context, by model.Actor, id model.VMID, n
 // SnapshotDue is like SnapshotVM, for a snapshot that the machine's schedule asks for. The file systems are frozen if
 // the guest supports that.
 func (a *Agent) SnapshotDue(ctx context.Context, due command.Due) error {
-	call := cutAllCall{Actor: model.System, Name: dueName(due.At), Due: &due}
-	vm, err := a.Meta.Local().VM(due.VM)
-	if err == nil && vm.Runs() {
+	view := a.Meta.Local()
+	vm, err := view.VM(due.VM)
+	if err != nil {
+		return err
+	}
+	call := cutAllCall{Actor: model.System, Name: dueName(view.Moments(vm), due.At), Due: &due}
+	if vm.Runs() {
 		if _, err := a.snapshotVM(ctx, call, due.VM, true); err == nil {
 			return nil
 		}
@@ -52,13 +57,19 @@ func (a *Agent) SnapshotDue(ctx context.Context, due command.Due) error {
 }
 
 // dueName returns the name of a snapshot that is due at a time. A failover makes several snapshots in a minute, so
-// the names of these include the second.
-func dueName(at time.Time) string {
+// the names of these include the second. If clocks were wrong, several snapshots may be due at the same time. The later
+// ones get a number.
+func dueName(have []model.Moment, at time.Time) string {
 	layout := "2006-01-02-1504"
 	if at.Second() != 0 {
 		layout += "05"
 	}
-	return "auto-" + at.UTC().Format(layout)
+	first := "auto-" + at.UTC().Format(layout)
+	name := first
+	for n := 2; slices.ContainsFunc(have, func(m model.Moment) bool { return strings.EqualFold(m.Name, name) }); n++ {
+		name = fmt.Sprintf("%s-%d", first, n)
+	}
+	return name
 }
 
 func (a *Agent) snapshotVM(ctx context.Context, call cutAllCall, id model.VMID, quiesce bool) ([]model.Snapshot, error) {

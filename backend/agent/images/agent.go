@@ -30,7 +30,7 @@ type Agent struct {
 
 // New makes an Agent and registers its calls.
 func New(n *local.Node, v *volumes.Agent, e *exports.Agent, cfg Config) *Agent {
-	a := &Agent{Node: n, cfg: cfg, files: NewFiles(cfg.Files), volumes: v, exports: e}
+	a := &Agent{Node: n, cfg: cfg, files: NewFiles(cfg.Files, n.FreeIn), volumes: v, exports: e}
 	wire.Handle(n.Wire, callFile, a.handleFile)
 	n.Wire.Serve(fileProto, func(_ context.Context, peer model.NodeID, conn net.Conn) {
 		if err := a.files.serve(conn); err != nil && model.CodeOf(err) != model.NotFound {

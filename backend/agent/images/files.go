@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"drystone.example/drystone/backend/agent/local"
 	"drystone.example/drystone/backend/cluster/wire"
 	"drystone.example/drystone/backend/model"
 )
@@ -26,10 +27,16 @@ const fileProto = "file"
 
 // Files keeps small files (kernels, initial RAM disks) by their digest in one folder of the node. Each file there is
 // complete and has the right content.
-type Files struct{ dir string }
+type Files struct {
+	dir  string
+	room func(dir string) (model.Bytes, error)
+}
 
-// NewFiles returns the files in a folder, which is made when the first file is stored.
-func NewFiles(dir string) Files { return Files{dir: dir} }
+// NewFiles returns the files in a folder, which is made when the first file is stored. room returns how much may be written
+// there.
+func NewFiles(dir string, room func(dir string) (model.Bytes, error)) Files {
+	return Files{dir: dir, room: room}
+}
 
 func validDigest(digest string) error {
 	if b, err := hex.DecodeString(digest); err != nil || len(b) != sha256.Size || hex.EncodeToString(b) != digest {
@@ -71,7 +78,8 @@ func (f Files) Put(digest string, body io.Reader) (size model.Bytes, err error) 
 		}
 	}()
 	sum := sha256.New()
-	n, err := io.Copy(io.MultiWriter(tmp, sum), io.LimitReader(body, int64(maxFile)+1))
+	to := &local.RoomWriter{To: tmp, Room: func(model.Bytes) (model.Bytes, error) { return f.room(f.dir) }}
+	n, err := io.Copy(io.MultiWriter(to, sum), io.LimitReader(body, int64(maxFile)+1))
 	switch {
 	case err != nil:
 		return 0, fmt.Errorf("receive file: %w", err)

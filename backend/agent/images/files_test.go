@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"drystone.example/drystone/backend/agent/local"
 	"drystone.example/drystone/backend/model"
 )
 
@@ -17,7 +18,7 @@ func digestOf(b []byte) string {
 }
 
 func TestFilesKeep(t *testing.T) {
-	f := NewFiles(t.TempDir())
+	f := NewFiles(t.TempDir(), local.RoomIn)
 	body := []byte("a kernel")
 	if _, err := f.Path(digestOf(body)); model.CodeOf(err) != model.NotFound {
 		t.Fatalf("Path before Put: %v", err)
@@ -38,7 +39,7 @@ func TestFilesKeep(t *testing.T) {
 // Put refuses data that does not match its digest, and invalid digests. Nothing of it stays.
 func TestFilesRefuse(t *testing.T) {
 	dir := t.TempDir()
-	f := NewFiles(dir)
+	f := NewFiles(dir, local.RoomIn)
 	body := []byte("an initrd")
 	for name, digest := range map[string]string{
 		"another":   digestOf([]byte("something else")),
@@ -55,5 +56,18 @@ func TestFilesRefuse(t *testing.T) {
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 0 {
 		t.Errorf("left behind: %v, %v", left, err)
+	}
+}
+
+// Boot files leave room for the node's record, which may be on the same file system. Nothing is left of a refused one.
+func TestFilesLeaveRoom(t *testing.T) {
+	dir := t.TempDir()
+	f := NewFiles(dir, func(string) (model.Bytes, error) { return 1 << 20, nil })
+	body := []byte("a kernel")
+	if _, err := f.Put(digestOf(body), bytes.NewReader(body)); model.CodeOf(err) != model.NoSpace {
+		t.Errorf("a file is stored on a full disk: %v", err)
+	}
+	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+		t.Errorf("there is left: %v, %v", left, err)
 	}
 }

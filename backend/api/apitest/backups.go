@@ -26,6 +26,14 @@ func (s *Service) AddBackupTarget(ctx context.Context, by model.Actor, spec sche
 	return t, key, nil
 }
 
+// ChangeBackupTarget records the key. It does not try it.
+func (s *Service) ChangeBackupTarget(ctx context.Context, by model.Actor, t model.BackupTarget, change schema.BackupTargetChange) (model.BackupTarget, error) {
+	t.AccessKey = change.AccessKey
+	return command.Apply(ctx, s.record, by, command.BackupTargetSet{
+		Target: t, SecretKey: command.Keep(model.NewSecret(change.SecretKey)), RecoveryKey: command.Keep(t.RecoveryKey),
+	})
+}
+
 // VerifyBackupTarget returns a completed task.
 func (s *Service) VerifyBackupTarget(_ context.Context, _ model.Actor, t model.BackupTarget) (schema.Task, error) {
 	return backupTask("backup.verify", t.Name), nil

@@ -12,7 +12,8 @@ import (
 	"drystone.example/drystone/backend/model"
 )
 
-// ExportVM writes the machine's name.
+// ExportVM writes the machine's name. If the export is to a path, and this is named endless, it does not end by itself. The
+// machine named large has a file of 64 MiB.
 func (s *Service) ExportVM(ctx context.Context, _ model.Actor, e api.VMExport, progress func(schema.VMExportEvent)) (string, error) {
 	view, err := s.record.View(ctx)
 	if err != nil {
@@ -23,6 +24,10 @@ func (s *Service) ExportVM(ctx context.Context, _ model.Actor, e api.VMExport, p
 		return "", err
 	}
 	progress(schema.VMExportEvent{Phase: schema.PhaseConvert, Done: 1, Total: 2})
+	if filepath.Base(e.Path) == "endless" {
+		<-ctx.Done()
+		return "", ctx.Err()
+	}
 	if e.Path != "" {
 		return e.Path, nil
 	}
@@ -33,7 +38,10 @@ func (s *Service) ExportVM(ctx context.Context, _ model.Actor, e api.VMExport, p
 		return e.Share.String(), nil
 	}
 	path := filepath.Join(e.Dir, vm.Name+".tar")
-	return path, os.WriteFile(path, []byte("machine "+vm.Name), 0o600)
+	if err := os.WriteFile(path, []byte("machine "+vm.Name), 0o600); err != nil || vm.Name != "large" {
+		return path, err
+	}
+	return path, os.Truncate(path, 64<<20)
 }
 
 // ImportVM reads what ExportVM wrote.

@@ -36,7 +36,7 @@ func (*Service) ListFiles(_ context.Context, _ model.Actor, _ model.VMID, _, pat
 	return out, nil
 }
 
-// ReadFile serves /etc/hosts, a file that fails midway, and the folder /etc.
+// ReadFile serves /etc/hosts, a file that fails midway, one that never ends, and the folder /etc.
 func (*Service) ReadFile(_ context.Context, _ model.Actor, _ model.VMID, _, path string) (api.Content, error) {
 	switch path {
 	case "/etc/hosts":
@@ -45,6 +45,8 @@ func (*Service) ReadFile(_ context.Context, _ model.Actor, _ model.VMID, _, path
 		return &content{Reader: strings.NewReader(""), name: "\xff"}, nil
 	case "/broken":
 		return &content{Reader: io.MultiReader(strings.NewReader(strings.Repeat("x", 1<<16)), broken{}), name: "broken.tar", size: -1}, nil
+	case "/endless":
+		return &content{Reader: endless{}, name: "endless.tar", size: -1}, nil
 	case "/etc":
 		return &content{Reader: strings.NewReader("an archive"), name: "etc.tar", size: -1, unread: 2}, nil
 	}
@@ -54,6 +56,10 @@ func (*Service) ReadFile(_ context.Context, _ model.Actor, _ model.VMID, _, path
 type broken struct{}
 
 func (broken) Read([]byte) (int, error) { return 0, errors.New("the disk is damaged") }
+
+type endless struct{}
+
+func (endless) Read(p []byte) (int, error) { return len(p), nil }
 
 type content struct {
 	io.Reader

@@ -16,18 +16,18 @@ func (s *Service) CreatePeerToken(context.Context, model.Actor, schema.TokenSpec
 }
 
 // AddPeer pairs with a cluster named after its address. That cluster at once sends a replica of its
-// machine db.
-func (s *Service) AddPeer(ctx context.Context, by model.Actor, spec schema.PeerSpec) (model.Peer, error) {
+// machine db. Its node does not answer.
+func (s *Service) AddPeer(ctx context.Context, by model.Actor, spec schema.PeerSpec) (p model.Peer, silent []string, err error) {
 	const db, disk = model.VMID(901), model.VolumeID(902)
 	peer, err := command.Apply(ctx, s.record, by, command.PeerSet{Peer: model.Peer{
 		ID: 900, Name: spec.Address, Roots: "pem", Nodes: []model.PeerNode{{ID: 1, Address: spec.Address + ":8443"}},
 	}})
 	if err != nil {
-		return model.Peer{}, err
+		return p, nil, err
 	}
 	v, err := s.CreateVolume(ctx, by, schema.VolumeSpec{Name: "replica-db", Size: 1 << 30, Copies: 2})
 	if err != nil {
-		return model.Peer{}, err
+		return p, nil, err
 	}
 	node := s.record.Local().Nodes()[0].ID
 	for _, cmd := range []command.Command{
@@ -42,10 +42,10 @@ func (s *Service) AddPeer(ctx context.Context, by model.Actor, spec schema.PeerS
 		},
 	} {
 		if _, err := s.record.Apply(ctx, model.System, cmd); err != nil {
-			return model.Peer{}, err
+			return p, nil, err
 		}
 	}
-	return peer, nil
+	return peer, []string{spec.Address + ":8443"}, nil
 }
 
 // SetWitness records a witness without asking it.
@@ -59,6 +59,12 @@ func (s *Service) SetWitness(ctx context.Context, by model.Actor, peer model.Clu
 // Pair refuses every token.
 func (s *Service) Pair(context.Context, string, schema.PairRequest) (model.Peer, error) {
 	return model.Peer{}, model.Errorf(model.Denied, "the token is not good")
+}
+
+// FollowVM makes a machine a copy, and keeps no data.
+func (s *Service) FollowVM(ctx context.Context, by model.Actor, id model.VMID) error {
+	_, err := s.record.Apply(ctx, by, command.ReplicaFollow{VM: id})
+	return err
 }
 
 // ReclaimVM assumes that the machine is off at the other cluster.

@@ -37,6 +37,12 @@ type BackupTargetSpec struct {
 	RecoveryKey string `json:"recovery_key,omitempty" maxLength:"256" doc:"recovery key of existing backups at the target; absent: there are no backups"`
 }
 
+// A BackupTargetChange replaces the access key of a bucket.
+type BackupTargetChange struct {
+	AccessKey string `json:"access_key" minLength:"1" maxLength:"256"`
+	SecretKey string `json:"secret_key" minLength:"1" maxLength:"256" doc:"secret of the access key; no answer contains it"`
+}
+
 // A NewBackupTarget is a backup target that was just added.
 type NewBackupTarget struct {
 	BackupTarget

@@ -72,6 +72,9 @@ type FailoverSpec struct {
 
 	Commit bool   `json:"commit,omitempty" doc:"commit the failover automatically, once all guests run"`
 	Accept string `json:"accept,omitempty" maxLength:"600" doc:"for an unplanned failover: NAME: REASON, by which a user accepts that both clusters may run the machines until they are connected again"`
+
+	Off          bool `json:"off,omitempty" doc:"for an unplanned failover: the machines stay off until a user starts them"`
+	Disconnected bool `json:"disconnected,omitempty" doc:"for an unplanned failover: the machines' network cards are disconnected"`
 }
 
 // A PointSpec selects the snapshots from which machines continue. The default is the newest of each.

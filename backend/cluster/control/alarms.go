@@ -3,6 +3,7 @@ package control
 import (
 	"cmp"
 	"fmt"
+	"time"
 
 	"drystone.example/drystone/backend/cluster/meta/state"
 	"drystone.example/drystone/backend/cluster/placement"
@@ -131,6 +132,14 @@ func diskHealthAlarms(d model.Disk, used bool, t troubles) (out []model.Alarm) {
 		alarm("disk_failing", model.Serious,
 			"is about to fail, as the device itself reports (%s, serial number %s); move its data to other disks with: drystone disk remove %s",
 			cmp.Or(dev.Model, "unknown model"), cmp.Or(dev.Serial, "unknown"), d.ID)
+	}
+	switch silent := t.ailing[d.ID].Silent; {
+	case silent.Lasts:
+		alarm("disk_silent", model.Serious,
+			"does not answer; guests use the other copies of its data; check the device and its cable, or replace it")
+	case silent.Most > 0:
+		alarm("disk_silent", model.Warning, "did not answer for %s within the last hour; check the device and its cable",
+			silent.Most.Round(time.Second))
 	}
 	switch {
 	case slow.Volumes == 0:

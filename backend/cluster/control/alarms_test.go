@@ -72,6 +72,23 @@ func TestNodeRunsOutOfRoom(t *testing.T) {
 	})
 }
 
+// A disk whose device does not answer is named, also for a while after it answers again.
+func TestDeviceIsSilent(t *testing.T) {
+	for want, s := range map[string]model.Silence{
+		"":                                     {},
+		"disk 0000000000001 does not answer; ": {Lasts: true, Most: time.Minute},
+		"disk 0000000000001 did not answer for 7s within": {Most: 7*time.Second + 1},
+	} {
+		got := diskHealthAlarms(model.Disk{ID: 1}, true, troubles{ailing: map[model.DiskID]model.Ailment{1: {Silent: s}}})
+		if want == "" && len(got) == 0 {
+			continue
+		}
+		if len(got) != 1 || got[0].Code != "disk_silent" || !strings.HasPrefix(got[0].Text, want) {
+			t.Errorf("with %+v there are %+v", s, got)
+		}
+	}
+}
+
 // A device that reports its own failure is named, so that it can be found in the server.
 func TestDeviceReportsItsFailure(t *testing.T) {
 	look := func(dev model.Hardware) []model.Alarm {
@@ -83,5 +100,17 @@ func TestDeviceReportsItsFailure(t *testing.T) {
 	}
 	if got := look(model.Hardware{}); len(got) != 0 {
 		t.Errorf("alarms for a healthy device: %+v", got)
+	}
+}
+
+// A time in the future does not hide that nothing was made since.
+func TestIsOld(t *testing.T) {
+	now := time.Date(2026, 3, 22, 12, 0, 0, 0, time.UTC)
+	for ago, want := range map[time.Duration]bool{
+		time.Minute: false, time.Hour: false, 2 * time.Hour: true, -time.Minute: false, -2 * time.Hour: true,
+	} {
+		if got := isOld(now.Add(-ago), now, time.Hour); got != want {
+			t.Errorf("%v ago is old: %v, want %v", ago, got, want)
+		}
 	}
 }

@@ -23,8 +23,8 @@ func backupAlarm(view *state.View, p model.Protection, interval time.Duration, n
 	a = model.Alarm{Code: "backup_failed", Severity: model.Warning, Object: "vm " + p.VM.String()}
 	newest, late := "there is no backup yet", now.Sub(b.Since) > firstCopy
 	if !b.SentOf.IsZero() {
-		newest = "the newest backup is from " + b.SentOf.UTC().Format("2006-01-02 15:04 MST")
-		late = now.Sub(b.SentOf) > behindMost*interval+spread+interval
+		newest = "the newest backup is from " + dated(b.SentOf, now)
+		late = isOld(b.SentOf, now, behindMost*interval+spread+interval)
 	}
 	a.Text = fmt.Sprintf("machine %s gets no new backups at %s: %s; %s", vm.Name, target.Name, cmp.Or(b.Problem, "the next backup is being sent"), newest)
 	return a, b.Problem != "" || late

@@ -72,6 +72,9 @@ type Control struct {
 	failures failures // used only by the loop for machines
 	observer observer
 
+	meetings calls // to peers
+	reports  calls // to witnesses
+
 	mu       sync.Mutex // guards the fields below
 	away     map[model.NodeID]time.Time
 	unplaced []model.Alarm // machines without a node that has room
@@ -110,6 +113,8 @@ func (c *Control) Run(ctx context.Context) error {
 		group.Go(func() error { return c.loop(lead, observeEvery, state.Disks, c.observe) })
 		group.Go(func() error { return c.loop(lead, meetEvery, state.Replicas, c.exchangeIdentities) })
 		err = group.Wait()
+		c.meetings.all.Wait()
+		c.reports.all.Wait()
 		c.mover.rest()
 		c.balancer, c.failures, c.observer.since = guestBalancer{}, nil, nil
 		c.setUnplacedAlarms(nil, time.Time{})

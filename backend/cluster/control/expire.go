@@ -19,9 +19,9 @@ type moment struct {
 	snaps []model.SnapshotID
 }
 
-// expire deletes snapshots that no rule keeps. For a machine of this cluster these are only the snapshots
-// made by its schedule. For the copy of a peer's machine they are all snapshots, by the rules that came with
-// them. Snapshots made by users of this cluster stay, and so do those of machines without a schedule.
+// expire deletes snapshots that no rule keeps. For a machine of this cluster these are only the snapshots made by its
+// schedule, and those of failovers that have ended. For the copy of a peer's machine they are all snapshots, by the rules
+// that came with them. Snapshots made by users of this cluster stay, and so do those of machines without a schedule.
 func (c *Control) expire(ctx context.Context, view *state.View, read map[model.ScheduleID]*schedule.Schedule) error {
 	protected, copied := map[model.VolumeID]model.Protection{}, map[model.VolumeID]model.VMID{}
 	rules := map[model.VMID]*schedule.Schedule{}
@@ -44,7 +44,7 @@ func (c *Control) expire(ctx context.Context, view *state.View, read map[model.S
 	made := map[model.VMID][]moment{}
 	for _, s := range view.Snapshots() {
 		p, vm := protected[s.Volume], copied[s.Volume]
-		if s.Due.IsZero() && vm == 0 {
+		if s.Due.IsZero() && vm == 0 && !isOfEndedFailover(view, p.VM, s) {
 			continue
 		}
 		if vm = cmp.Or(vm, p.VM); vm != 0 {
@@ -64,6 +64,15 @@ func (c *Control) expire(ctx context.Context, view *state.View, read map[model.S
 		}
 	}
 	return c.delete(ctx, old)
+}
+
+// isOfEndedFailover reports whether a snapshot was the last one of a machine before it moved, and the move has ended.
+func isOfEndedFailover(view *state.View, vm model.VMID, s model.Snapshot) bool {
+	if !s.IsHandover() {
+		return false
+	}
+	_, moving := view.FailoverOf(vm)
+	return !moving
 }
 
 // deletesOnce is how many machines' snapshots one command deletes.

@@ -2,8 +2,10 @@ package control
 
 import (
 	"testing"
+	"time"
 
 	"drystone.example/drystone/backend/cluster/meta/command"
+	"drystone.example/drystone/backend/cluster/schedule"
 	"drystone.example/drystone/backend/model"
 )
 
@@ -41,6 +43,51 @@ func TestOldSnapshotsAreDeletedTogether(t *testing.T) {
 		}
 		if left := r.rec.Local().Snapshots(); len(left) > 0 {
 			t.Errorf("these are left: %+v", left)
+		}
+	})
+}
+
+// Each planned failover makes a last snapshot of each machine, named after the failover. The machine runs here since, with
+// a schedule that keeps the last two snapshots. The snapshots of old failovers must go too: each one
+// keeps the space of all data that was overwritten since.
+func TestSnapshotsOfOldFailoversGo(t *testing.T) {
+	leading(t, 1, 0, func(r *testLeader) {
+		r.upgrade()
+		for id := model.DiskID(7); id <= 8; id++ {
+			r.must(command.DiskAdd{Disk: model.Disk{ID: id, Node: 1, Path: "/d" + id.String(), State: model.DiskOnline, Size: 1 << 40}})
+		}
+		r.must(command.VolumeCreate{ID: 1, Name: "disk", Use: model.VolumeDisk, Size: 1 << 30, Copies: 2, Columns: []model.Column{
+			{Members: []model.Member{{Disk: 7, State: model.Active}, {Disk: 8, State: model.Active}}},
+		}})
+		r.must(command.VMCreate{ID: 1, Name: "web", CPUs: 1, Memory: 1 << 30, Disks: []model.VMDisk{{Volume: 1}}})
+		daily := model.Schedule{ID: 3, Name: "often", Zone: "UTC", Rules: []model.ScheduleRule{{When: "FREQ=MINUTELY;INTERVAL=5", Keep: 2}}}
+		r.must(command.ScheduleSet{Schedules: []model.Schedule{daily}})
+		r.must(command.ProtectionSet{VM: 1, Schedule: 3})
+		cut := func(name string, due bool) {
+			v, _ := r.rec.Local().Volume(1)
+			c := command.SnapshotCreate{Name: name, Cuts: []command.SnapshotCut{{ID: model.NewID[model.SnapshotID](), Volume: 1, Holder: v.Holder, Generation: v.Generation, Revision: v.Revision}}}
+			if due {
+				p, _ := r.rec.Local().Protection(1)
+				c.Due = &command.Due{VM: 1, Last: p.Last, At: time.Now().Truncate(5 * time.Minute)}
+			}
+			r.must(c)
+		}
+		read, err := schedule.Parse(daily)
+		if err != nil {
+			r.t.Fatal(err)
+		}
+		for range 6 { // failovers
+			cut(model.Failover{ID: model.NewID[model.FailoverID]()}.HandoverName(), false)
+			for range 4 {
+				time.Sleep(5 * time.Minute)
+				cut("auto-"+time.Now().Format("2006-01-02-1504"), true)
+				if err := r.expire(r.t.Context(), r.rec.Local(), map[model.ScheduleID]*schedule.Schedule{3: read}); err != nil {
+					r.t.Fatal(err)
+				}
+			}
+		}
+		if all := r.rec.Local().SnapshotsOf(1); len(all) > 3 {
+			r.t.Errorf("after 6 failovers the disk has %d snapshots, and the schedule keeps 2; the oldest are %s and %s", len(all), all[0].Name, all[1].Name)
 		}
 	})
 }

@@ -15,7 +15,6 @@ import (
 	"drystone.example/drystone/backend/cluster/meta"
 	"drystone.example/drystone/backend/cluster/meta/command"
 	"drystone.example/drystone/backend/cluster/placement"
-	"drystone.example/drystone/backend/cluster/wire"
 	"drystone.example/drystone/backend/cluster/wire/wiretest"
 	"drystone.example/drystone/backend/model"
 )
@@ -37,11 +36,7 @@ func leading(t *testing.T, nodes int, memory model.Bytes, test func(*testLeader)
 	synctest.Test(t, func(t *testing.T) {
 		ca, ctx, began := wiretest.NewCluster(t), t.Context(), time.Now()
 		ctx, cancel := context.WithCancel(ctx)
-		tr := wire.New(wire.Config{
-			Self: 1, Cluster: ca.ID, Listen: "n1:7420", Network: wiretest.NewNet().Host("n1"), TLS: ca.Keeper(t, 1),
-			Allowed: func(model.NodeID) error { return nil },
-			Resolve: func(model.NodeID) (string, error) { return "", model.Errorf(model.Unavailable, "it is away") },
-		})
+		tr := ca.Alone(t)
 		rec, err := meta.Open(ctx, meta.Config{
 			Dir: filepath.Join(t.TempDir(), "raft"), Self: 1, Wire: tr, LogFS: vfs.NewMem(),
 			Clock: func() time.Duration { return time.Since(began) },

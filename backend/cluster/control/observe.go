@@ -21,6 +21,8 @@ const (
 	observeEvery = 2 * time.Second
 	alarmSettles = 30 * time.Second
 	dataSettles  = 10 * time.Second
+	// observeMost is how many conditions one command reports. A lost peer can raise an alarm for each machine.
+	observeMost = 200
 )
 
 // An observer remembers since when the cluster differs from the record's conditions. A new leader starts
@@ -41,12 +43,16 @@ func (c *Control) observe(ctx context.Context, view *state.View) error {
 	if view.Level() < 2 {
 		return nil
 	}
-	cmd := c.observer.compare(c.presentConditions(view), view.Conditions(), time.Now())
-	if len(cmd.Begun)+len(cmd.Ended) == 0 {
-		return nil
+	all := c.observer.compare(c.presentConditions(view), view.Conditions(), time.Now())
+	for len(all.Begun)+len(all.Ended) > 0 {
+		ended, begun := min(len(all.Ended), observeMost), min(len(all.Begun), observeMost)
+		cmd := command.Observe{Begun: all.Begun[:begun], Ended: all.Ended[:ended]}
+		if _, err := c.cfg.Meta.Apply(ctx, model.System, cmd); err != nil {
+			return err
+		}
+		all.Begun, all.Ended = all.Begun[begun:], all.Ended[ended:]
 	}
-	_, err := c.cfg.Meta.Apply(ctx, model.System, cmd)
-	return err
+	return nil
 }
 
 // tellLost records lost nodes before their machines are started elsewhere. So the events are in the right
@@ -150,11 +156,14 @@ func (c *Control) presentConditions(view *state.View) map[string]sight {
 	}
 	for _, a := range c.Leading().Alarms {
 		if a.Code != "disk_failed" { // the disk has an event of its own
-			see("alarm "+a.Code+" "+a.Object, model.Event{Kind: model.EventAlarmRaised, Text: a.Text})
+			see(alarmKey(a), model.Event{Kind: model.EventAlarmRaised, Text: a.Text})
 		}
 	}
 	return out
 }
+
+// alarmKey is the key of an alarm's condition.
+func alarmKey(a model.Alarm) string { return "alarm " + a.Code + " " + a.Object }
 
 // lostNodes returns the nodes whose lease has expired; the machines that ran there are dead. After a power
 // cut of all nodes, nodes that this leader has not seen yet get time to start. A node that is recorded as

@@ -26,24 +26,49 @@ const (
 	failingMost = 10 * time.Minute
 )
 
-// exchangeIdentities exchanges identities with all peers at once, so that a peer without an answer delays no other.
+// exchangeIdentities begins to exchange identities with all peers, except those that have not answered the last time yet. So
+// a peer or a witness without an answer delays no other.
 func (c *Control) exchangeIdentities(ctx context.Context, view *state.View) error {
 	c.takenOver(view)
-	var all sync.WaitGroup
 	for _, p := range view.Peers() {
-		all.Go(func() {
+		c.meetings.begin(p.ID, func() {
 			ctx, cancel := context.WithTimeout(ctx, meetTime)
 			defer cancel()
 			c.noteContact(p.ID, c.cfg.Meet(ctx, p))
+			c.takenOver(c.cfg.Meta.Local())
 		})
 	}
 	for _, w := range view.Witnesses() {
-		all.Go(func() { c.tellWitness(ctx, w) })
+		c.reports.begin(w.Peer, func() { c.tellWitness(ctx, w) })
 	}
-	all.Wait()
-	c.takenOver(c.cfg.Meta.Local())
 	c.silentWitnesses(view, time.Now())
 	return nil
+}
+
+// A calls has at most one call to each cluster under way.
+type calls struct {
+	all  sync.WaitGroup
+	mu   sync.Mutex // guards busy
+	busy map[model.ClusterID]bool
+}
+
+// begin starts a call, unless the last one to the same cluster is still under way.
+func (c *calls) begin(to model.ClusterID, call func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.busy[to] {
+		return
+	}
+	if c.busy == nil {
+		c.busy = map[model.ClusterID]bool{}
+	}
+	c.busy[to] = true
+	c.all.Go(func() {
+		call()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		delete(c.busy, to)
+	})
 }
 
 // noteContact notes whether a peer has answered.
@@ -153,6 +178,6 @@ func (c *Control) lateCopyAlarm(view *state.View, p model.Protection, interval t
 		a.Text = fmt.Sprintf("machine %s has no complete copy at %s yet: %s", vm.Name, peer.Name, why)
 		return a, failing || now.Sub(p.Since) > firstCopy
 	}
-	a.Text = fmt.Sprintf("the copy of machine %s at %s is out of date, from %s: %s", vm.Name, peer.Name, p.SentOf.UTC().Format("2006-01-02 15:04 MST"), why)
-	return a, failing || now.Sub(p.SentOf) > behindMost*interval+spread+interval
+	a.Text = fmt.Sprintf("the copy of machine %s at %s is out of date, from %s: %s", vm.Name, peer.Name, dated(p.SentOf, now), why)
+	return a, failing || isOld(p.SentOf, now, behindMost*interval+spread+interval)
 }

@@ -71,7 +71,11 @@ func (c *Control) protect(ctx context.Context, view *state.View) error {
 		s := read[p.Schedule]
 		if s == nil {
 			if s, err = c.plans.read(rec); err != nil {
-				return fmt.Errorf("schedule %s: %w", rec.Name, err)
+				alarms = append(alarms, model.Alarm{
+					Code: "snapshots_late", Severity: model.Warning, Object: "vm " + p.VM.String(),
+					Text: fmt.Sprintf("machine %s gets no scheduled snapshots: the schedule %s cannot be used: %s", vm.Name, rec.Name, err),
+				})
+				continue
 			}
 			read[p.Schedule], intervals[p.Schedule] = s, s.Interval(now)
 		}
@@ -134,9 +138,25 @@ func delay(vm model.VMID, interval time.Duration) time.Duration {
 	return time.Duration(uint64(vm) % uint64(min(spread, interval/5)))
 }
 
+// isOld reports whether a time is longer ago than most. A time in the future shows that a clock was wrong, and counts as
+// old.
+func isOld(t, now time.Time, most time.Duration) bool {
+	age := now.Sub(t)
+	return age > most || age <= -model.WrongClock
+}
+
+// dated returns a time for the text of an alarm.
+func dated(t, now time.Time) string {
+	text := t.UTC().Format("2006-01-02 15:04 MST")
+	if now.Sub(t) <= -model.WrongClock {
+		text += ", by a clock that was wrong"
+	}
+	return text
+}
+
 // lateSnapshotAlarm returns the alarm for a machine that has missed several scheduled snapshots.
 func lateSnapshotAlarm(view *state.View, p model.Protection, interval time.Duration, now time.Time, full error) (a model.Alarm, is bool) {
-	if now.Sub(p.Last) <= missedMost*interval+spread {
+	if !isOld(p.Last, now, missedMost*interval+spread) {
 		return a, false
 	}
 	vm, err := view.VM(p.VM)
@@ -146,7 +166,7 @@ func lateSnapshotAlarm(view *state.View, p model.Protection, interval time.Durat
 	}
 	return model.Alarm{
 		Code: "snapshots_late", Severity: model.Warning, Object: "vm " + p.VM.String(),
-		Text: fmt.Sprintf("machine %s has had no scheduled snapshot since %s: %s", vm.Name, p.Last.UTC().Format("2006-01-02 15:04 MST"), why),
+		Text: fmt.Sprintf("machine %s has had no scheduled snapshot since %s: %s", vm.Name, dated(p.Last, now), why),
 	}, err == nil
 }
 

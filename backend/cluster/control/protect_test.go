@@ -1,9 +1,14 @@
 package control
 
 import (
+	"context"
+	"strings"
 	"testing"
 	"time"
 
+	"drystone.example/drystone/backend/cluster/meta/command"
+	"drystone.example/drystone/backend/cluster/meta/state"
+	"drystone.example/drystone/backend/cluster/placement"
 	"drystone.example/drystone/backend/cluster/schedule"
 	"drystone.example/drystone/backend/model"
 )
@@ -46,4 +51,34 @@ func TestWeeksOfASchedule(t *testing.T) {
 			t.Errorf("hour %d has %d snapshots, want %d", h, got, want)
 		}
 	}
+}
+
+// This node cannot read the schedule of one machine. An alarm says so, and the leader goes on with the other machines.
+func TestOneScheduleCannotBeRead(t *testing.T) {
+	leading(t, 1, 1<<30, func(r *testLeader) {
+		r.must(command.NodeUpdate{Node: 1, Level: model.Level})
+		for id := model.DiskID(1); id <= 2; id++ {
+			r.must(command.DiskAdd{Disk: model.Disk{ID: id, Node: 1, Path: "/disk" + id.String(), Size: 1 << 40}})
+		}
+		hourly := []model.ScheduleRule{{When: "FREQ=HOURLY", Keep: 24}}
+		r.must(command.ScheduleSet{Schedules: []model.Schedule{{ID: 1, Name: "far", Zone: "Mars/Olympus", Rules: hourly}, {ID: 2, Name: "near", Rules: hourly}}, First: true})
+		for id := model.VMID(1); id <= 2; id++ {
+			r.must(command.VolumeCreate{
+				ID: model.VolumeID(id), Name: "disk" + id.String(), Use: model.VolumeDisk, Size: 1 << 20, Copies: 2,
+				Columns: []model.Column{{Members: []model.Member{{Disk: 1, State: model.Active}, {Disk: 2, State: model.Active}}}},
+			})
+			r.must(command.VMCreate{ID: id, Name: "web" + id.String(), CPUs: 1, Memory: 1 << 30, Disks: []model.VMDisk{{Volume: model.VolumeID(id)}}})
+			r.must(command.ProtectionSet{VM: id, Schedule: model.ScheduleID(id)})
+		}
+		r.cfg.Situation = func(context.Context, *state.View) placement.Situation {
+			return placement.Situation{Disks: []placement.Disk{{ID: 1, Node: 1, Size: 1 << 40, Free: 1 << 40, Up: true}}}
+		}
+		time.Sleep(5 * time.Hour) // rules begin later than the test's clock, so the other machine is late too
+		if err := r.protect(r.t.Context(), r.rec.Local()); err != nil {
+			t.Error(err)
+		}
+		if len(r.late) != 2 || !strings.Contains(r.late[0].Text, "the schedule far cannot be used") || r.late[1].Object != "vm "+model.VMID(2).String() {
+			t.Errorf("the alarms are %+v, want one for each machine", r.late)
+		}
+	})
 }

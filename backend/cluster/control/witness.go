@@ -42,15 +42,15 @@ func (c *Control) silentWitnesses(view *state.View, now time.Time) {
 	})
 	for _, w := range view.Witnesses() {
 		contact := c.witnesses[w.Peer]
-		if contact.Failing.IsZero() || now.Sub(contact.Failing) < failingMost {
+		peer, _ := view.Peer(w.Peer)
+		a := model.Alarm{Code: "witness_silent", Severity: model.Warning, Object: "peer " + w.Peer.String()}
+		_, noted := view.Condition(alarmKey(a)) // by an earlier leader
+		if contact.Failing.IsZero() || !noted && now.Sub(contact.Failing) < failingMost {
 			continue
 		}
-		peer, _ := view.Peer(w.Peer)
-		alarms = append(alarms, model.Alarm{
-			Code: "witness_silent", Severity: model.Warning, Object: "peer " + w.Peer.String(),
-			Text: fmt.Sprintf("the witness of this cluster and %s has not worked since %s: %s; remove it with: drystone peer witness %s none",
-				peer.Name, contact.Failing.Format("2006-01-02 15:04 MST"), contact.Problem, peer.Name),
-		})
+		a.Text = fmt.Sprintf("the witness of this cluster and %s has not worked since %s: %s; remove it with: drystone peer witness %s none",
+			peer.Name, contact.Failing.Format("2006-01-02 15:04 MST"), contact.Problem, peer.Name)
+		alarms = append(alarms, a)
 	}
 	c.silent = since(alarms, c.silent, now)
 }

@@ -82,3 +82,18 @@ func verifyOther(cs tls.ConnectionState, cluster model.ClusterID, rootsPEM strin
 	}
 	return nil
 }
+
+// Follows reports whether other roots of a paired cluster can replace the known ones: each is known, or a known one vouches
+// for it by the certificates that a node has shown. Without this check, one node of that cluster could replace its authority.
+func Follows(cs tls.ConnectionState, knownPEM, rootsPEM string) bool {
+	known, err := parseChain([]byte(knownPEM))
+	if err != nil {
+		return false
+	}
+	roots, err := parseChain([]byte(rootsPEM))
+	if err != nil || len(roots) == 0 {
+		return false
+	}
+	accepted := acceptedRoots(known, cs.PeerCertificates)
+	return !slices.ContainsFunc(roots, func(r *x509.Certificate) bool { return !hasKey(accepted, r) })
+}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sort"
 	"time"
+	_ "time/tzdata" // the same time zones on every node: Debian 13 does not install all names
 
 	"drystone.example/drystone/backend/model"
 )

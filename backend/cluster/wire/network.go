@@ -14,8 +14,8 @@ type Network interface {
 	Dial(ctx context.Context, addr string) (net.Conn, error)
 }
 
-// How soon a dead TCP peer is noticed: an idle connection after about 15 s, one
-// with data under way after userTimeout.
+// How soon a dead TCP peer is noticed: one with data under way after userTimeout, and an idle one at the first probe that
+// comes later than userTimeout. So one lost probe ends the connection, and keepAliveCount has no effect (tcp(7)).
 const (
 	keepAliveIdle     = 9 * time.Second
 	keepAliveInterval = 2 * time.Second

@@ -23,7 +23,7 @@ func newBackup(a *app) *cobra.Command {
 
 func newBackupTarget(a *app) *cobra.Command {
 	return group("target", "Folders and S3 buckets that backups are written to",
-		newBackupTargetAdd(a), newBackupTargetList(a), newBackupTargetVerify(a), newBackupTargetRemove(a))
+		newBackupTargetAdd(a), newBackupTargetList(a), newBackupTargetEdit(a), newBackupTargetVerify(a), newBackupTargetRemove(a))
 }
 
 func newBackupTargetAdd(a *app) *cobra.Command {
@@ -80,6 +80,37 @@ node.json. The secret of the access key is asked for, or read from --secret-key-
 	c.Flags().StringVar(&spec.AccessKey, "access-key", "", "the access key of the S3 server")
 	c.Flags().StringVar(&secretFile, "secret-key-file", "", "a file with the secret of the access key; - is standard input")
 	c.Flags().StringVar(&keyFile, "key-file", "", "a file with the recovery key of existing backups at the target; - is standard input")
+	return c
+}
+
+func newBackupTargetEdit(a *app) *cobra.Command {
+	var change schema.BackupTargetChange
+	var secretFile string
+	c := &cobra.Command{
+		Use: "edit TARGET --access-key KEY", Short: "Replace the access key of an S3 bucket",
+		Long: `Replace the access key of an S3 bucket. The new key is tried first.
+
+The secret of the key is asked for, or read from --secret-key-file or from ` + secretVariable + `.`,
+		Example: "  drystone backup target edit cloud --access-key AK456",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if change.AccessKey == "" {
+				return usagef("give the new key with --access-key")
+			}
+			if change.SecretKey, err = a.secretKey(secretFile); err != nil {
+				return err
+			}
+			return a.withClient(cmd, func(c *client.Client) error {
+				t, err := c.ChangeBackupTarget(cmd.Context(), args[0], change)
+				if err != nil {
+					return err
+				}
+				return a.printMessage("backups at %s use the new access key; delete the old one at the S3 server", t.Name)
+			})
+		},
+	}
+	c.Flags().StringVar(&change.AccessKey, "access-key", "", "the new access key")
+	c.Flags().StringVar(&secretFile, "secret-key-file", "", "a file with the secret of the access key; - is standard input")
 	return c
 }
 

@@ -133,6 +133,8 @@ data is kept in separate machines that are off.
 	a.noWaitFlag(c)
 	c.Flags().StringVar(&spec.Accept, "accept", "", `"GROUP: reason"`)
 	c.Flags().StringArrayVar(&points, "point", nil, "continue from an older snapshot (may be repeated)")
+	c.Flags().BoolVar(&spec.Off, "off", false, "do not start the machines")
+	c.Flags().BoolVar(&spec.Disconnected, "disconnected", false, "leave their network cards disconnected")
 	c.Flags().BoolVar(&spec.Commit, "commit", false, "commit the failover automatically, once all guests run")
 	c.Flags().StringVar(&spec.Key, "key", "", "any text that identifies this request; a repeated command with the same key follows the same failover")
 	return c
@@ -320,8 +322,8 @@ func printReport(w io.Writer, r schema.FailoverReport) {
 	if r.Down != nil {
 		down = fmt.Sprintf("%.0f s", *r.Down)
 	}
-	fields(w, "Failover", f.ID.String(), "Of", f.Name, "Kind", string(f.Kind), "From", f.From, "To", f.To, "Asked for by", f.By,
-		"Began", r.Began.Local().Format(time.DateTime), "Ended", ended, "State", f.Text, "Guests were down", down, "Accepted", r.Accepted)
+	fields(w, "Failover", f.ID.String(), "Of", f.Name, "Kind", string(f.Kind), "From", f.From, "To", f.To, "Asked for by", legible(f.By),
+		"Began", r.Began.Local().Format(time.DateTime), "Ended", ended, "State", f.Text, "Guests were down", down, "Accepted", legible(r.Accepted))
 	say(w, "\nMACHINE\tMOVED-WITH\tMISSING\tKEPT-AS\n")
 	for _, m := range r.Machines {
 		taken, missing, kept := "-", "nothing", "-"

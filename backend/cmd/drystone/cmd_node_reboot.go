@@ -25,7 +25,7 @@ func newNodeReboot(a *app) *cobra.Command {
 		Long: `Migrates all machines that run on a node to other nodes, reboots the node, and moves them
 back. A machine that cannot move is shut down with the node, and starts again on this or another node.
 
-The reboot is refused while other nodes need this one: if a node is away, or copies are incomplete.
+The reboot is refused while other nodes need this one: if a node is away or being rebooted, or copies are incomplete.
 The command waits until the node is back. The reboot continues if the command is interrupted.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -51,6 +51,9 @@ of its machines to the other. The nodes reach each other at the port of the web 
 				}
 				return show(a, p, func(w io.Writer, p schema.Peer) {
 					say(w, "this cluster is paired with %s; a machine is copied there with: drystone vm protect VM --schedule hourly --to %s\n", p.Name, p.Name)
+					if p.Problem != "" {
+						say(w, "%s\n", p.Problem)
+					}
 				})
 			})
 		},

@@ -124,12 +124,14 @@ func newReplicaTakeover(a *app) *cobra.Command {
 		Use: "takeover REPLICA[@SNAPSHOT]", Short: "Start a machine here because the other cluster is lost",
 		Long: `Start a machine here because the other cluster is lost.
 
+This is drystone dr unplanned for one machine, also for one of a group. drystone dr show VM shows
+the failover, and drystone dr commit VM or drystone dr undo VM ends it.
+
 The machine keeps its name, its identity and its addresses, and continues from the newest snapshot
 that has arrived, or from the given one. Later data is missing.
 
 If the other cluster answers that its machine is on, the machine is not taken over. If the other
-cluster does not answer, make sure that the machine does not run there, and does not start
-there when that cluster comes back. A machine that runs twice loses data.`,
+cluster does not answer, make sure that the machine does not run there.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := a.confirm(yes, "start here, in place of the machine at the other cluster,", args[0]); err != nil {
@@ -141,7 +143,7 @@ there when that cluster comes back. A machine that runs twice loses data.`,
 	a.noWaitFlag(c)
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
 	c.Flags().BoolVar(&off, "off", false, "do not start it")
-	c.Flags().BoolVar(&spec.Force, "force", false, "take over though the machine is on at the other cluster")
+	c.Flags().BoolVar(&spec.Force, "force", false, "take over though the machine is on at the other cluster, or that cluster cannot be asked")
 	c.Flags().BoolVar(&spec.Disconnected, "disconnected", false, "leave its network cards disconnected")
 	return c
 }
@@ -176,16 +178,13 @@ func newReplicaFollow(a *app) *cobra.Command {
 		Use: "follow VM", Short: "Turn a machine that another cluster has taken over into a replica of the machine there",
 		Long: `Turn a machine that another cluster has taken over into a replica of the machine there.
 
-The other cluster has to send its changes: run there
-drystone vm protect VM --schedule hourly --to THIS-CLUSTER. Then the machine can come back:
-stop it there, and run drystone replica takeover VM here.
-
-Changes that exist only in the machine here are overwritten. Its snapshots stay until the
-schedule deletes them.`,
+The present data of the machine here is kept in a new machine, which is off: VM-lost-NUMBER. If a
+failover has moved the machine, this commits the failover, as drystone dr commit does at the other
+cluster.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withClient(cmd, func(c *client.Client) error {
-				if err := a.confirm(yes, "overwrite the data that only this cluster has of machine", args[0]); err != nil {
+				if err := a.confirm(yes, "continue with the data of the other cluster for machine", args[0]); err != nil {
 					return err
 				}
 				r, err := c.FollowVM(cmd.Context(), args[0])
@@ -206,6 +205,11 @@ func newReplicaReclaim(a *app) *cobra.Command {
 	var force bool
 	c := &cobra.Command{
 		Use: "reclaim VM", Short: "Let a machine start here again, with its old data, after another cluster has taken it over",
+		Long: `Let a machine start here again, with its old data, after another cluster has taken it over.
+
+The machine must be off at the other cluster. If a failover has moved the machine, this undoes the
+failover: the machine starts here if it was on in its last snapshot, and the data from the other
+cluster is kept there in a machine that is off. If the other cluster is lost, use --force.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withClient(cmd, func(c *client.Client) error {
@@ -214,7 +218,7 @@ func newReplicaReclaim(a *app) *cobra.Command {
 					return err
 				}
 				return show(a, vm, func(w io.Writer, vm schema.VM) {
-					say(w, "machine %s can be started here again; it follows no schedule\n", vm.Name)
+					say(w, "machine %s belongs to this cluster again%s\n", vm.Name, when(vm.Schedule == "", ", and follows no schedule"))
 				})
 			})
 		},

@@ -15,7 +15,7 @@ func newToken(a *app) *cobra.Command {
 	var spec schema.TokenSpec
 	var life time.Duration
 	create := &cobra.Command{
-		Use: "create", Short: "Create a token that lets nodes join", Args: cobra.NoArgs,
+		Use: "create", Short: "Create a token that lets nodes join, as an owner", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			spec.TTL = int64(life / time.Second)
 			return a.withClient(cmd, func(c *client.Client) error {

@@ -119,6 +119,7 @@ var printed = map[string]string{
 
 	"backup target add":    "NewBackupTarget",
 	"backup target list":   "ListBackupTarget",
+	"backup target edit":   "Message",
 	"backup target verify": "Task",
 	"backup target remove": "Message",
 	"backup now":           "Task",
@@ -473,6 +474,7 @@ func outputs(archive, image, dir string) [][]string {
 		{"peer", "remove", "north", "--yes"},
 		{"backup", "target", "add", "nas", "--folder", "/mnt/nas/drystone"},
 		{"backup", "target", "list"},
+		{"backup", "target", "edit", "nas", "--access-key", "AK456", "--secret-key-file", image},
 		{"backup", "target", "verify", "nas", "--no-wait"},
 		{"backup", "now", "web", "--no-wait"},
 		{"backup", "list"},
@@ -500,13 +502,17 @@ func outputs(archive, image, dir string) [][]string {
 		{"disk", "remove", "000000000000b", "--no-wait"},
 		{"node", "remove", "n2", "--yes"},
 		{"token", "delete", "abcdefgh"},
-		{"cluster", "show"},
-		{"cluster", "set", "balance", "off"},
-		{"cluster", "rotate-key"},
-		{"ca", "rotate"},
-		{"ca", "rotate", "--finish"},
-		{"ca", "show"},
 	}
+}
+
+// ofCluster are the commands about the cluster as a whole.
+var ofCluster = [][]string{
+	{"cluster", "show"},
+	{"cluster", "set", "balance", "off"},
+	{"cluster", "rotate-key"},
+	{"ca", "rotate"},
+	{"ca", "rotate", "--finish"},
+	{"ca", "show"},
 }
 
 // ofUsers are the commands about users.
@@ -527,7 +533,7 @@ func TestOutputsFitSchema(t *testing.T) {
 		t.Fatal(err)
 	}
 	seen := map[string]bool{}
-	for _, args := range slices.Concat(outputs(archive, image, t.TempDir()), ofUsers) {
+	for _, args := range slices.Concat(outputs(archive, image, t.TempDir()), ofCluster, ofUsers) {
 		command := commandOf(args)
 		seen[command] = true
 		var value any

@@ -11,7 +11,6 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -25,7 +24,6 @@ const (
 	answerTime = time.Minute
 	stallTime  = 2 * time.Minute // maximum time without a new byte of a file
 	answerMost = 8 << 20
-	refusalMax = 500 // maximum number of bytes in the text of a Refusal
 	frame      = 256 << 10
 )
 
@@ -115,18 +113,7 @@ func (r *Reader) get(ctx context.Context, path string, query url.Values) (*http.
 	if !slices.Contains([]model.Code{model.NotFound, model.Invalid, model.Corrupt}, no.Code) {
 		return nil, model.Errorf(model.Corrupt, "the file system cannot be read")
 	}
-	return nil, &model.Error{Code: no.Code, Text: plain(no.Text)}
-}
-
-// plain removes everything from a hostile machine's text that is not safe to show.
-func plain(text string) string {
-	text = text[:min(len(text), refusalMax)]
-	return strings.Map(func(c rune) rune {
-		if strconv.IsPrint(c) {
-			return c
-		}
-		return '?'
-	}, strings.ToValidUTF8(text, "?"))
+	return nil, &model.Error{Code: no.Code, Text: model.Legible(no.Text)}
 }
 
 func (r *Reader) failed(ctx context.Context, err error) error {

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	machinesOnce = 2 // machines that a node backs up at the same time
+	machinesOnce = 2 // machines that a node backs up to one target at the same time
 	firstsOnce   = 1 // at most this many of them have no backup yet
 	writesMost   = 4 // backups written at the same time, with those that users start; each needs up to 80 MiB of memory
 	lookEvery    = 5 * time.Second
@@ -44,16 +44,29 @@ type Config struct {
 type Maker struct {
 	Config
 
-	queue *outbox.Queue
 	turns chan struct{} // slots for backups that are being written
 
-	mu      sync.Mutex // guards the fields below; no code blocks while it holds mu
+	mu      sync.Mutex                             // guards the fields below; no code blocks while it holds mu
+	queues  map[model.BackupTargetID]*outbox.Queue // one for each target, because a target may not answer
 	cleaned map[model.BackupTargetID]time.Time
 }
 
 // New makes a Maker. It follows schedules only while Run runs.
 func New(c Config) *Maker {
-	return &Maker{Config: c, queue: outbox.New(machinesOnce, firstsOnce), turns: make(chan struct{}, writesMost), cleaned: map[model.BackupTargetID]time.Time{}}
+	return &Maker{
+		Config: c, turns: make(chan struct{}, writesMost),
+		queues: map[model.BackupTargetID]*outbox.Queue{}, cleaned: map[model.BackupTargetID]time.Time{},
+	}
+}
+
+// queue returns the queue of a target.
+func (m *Maker) queue(at model.BackupTargetID) *outbox.Queue {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.queues[at] == nil {
+		m.queues[at] = outbox.New(machinesOnce, firstsOnce)
+	}
+	return m.queues[at]
 }
 
 // Run makes backups of scheduled snapshots until ctx ends.
@@ -88,7 +101,7 @@ func (m *Maker) due(view *state.View) (list []model.Protection) {
 		}
 	}
 	slices.SortStableFunc(list, func(a, b model.Protection) int { return a.Backups.SentOf.Compare(b.Backups.SentOf) })
-	return slices.DeleteFunc(list, func(p model.Protection) bool { return !m.queue.Begin(p.VM, p.Backups.Sent == 0) })
+	return slices.DeleteFunc(list, func(p model.Protection) bool { return !m.queue(p.Backups.Target).Begin(p.VM, p.Backups.Sent == 0) })
 }
 
 func (m *Maker) ended(ctx context.Context, p model.Protection, err error) {
@@ -100,7 +113,7 @@ func (m *Maker) ended(ctx context.Context, p model.Protection, err error) {
 			m.note(ctx, command.ProtectionNote{VM: p.VM, Backup: p.Backups.Target, Problem: why})
 		}
 	}
-	m.queue.End(p.VM, p.Backups.Sent == 0, failed)
+	m.queue(p.Backups.Target).End(p.VM, p.Backups.Sent == 0, failed)
 }
 
 func (m *Maker) note(ctx context.Context, n command.ProtectionNote) {
@@ -142,7 +155,7 @@ func (m *Maker) follow(ctx context.Context, p model.Protection) (err error) {
 		return err
 	}
 	defer d.Close() //nolint:errcheck // all data is durable already
-	if _, err := m.Write(ctx, d, view, vm, newest, newest.Name, work.Progress); err != nil {
+	if _, err := m.Write(ctx, target.ID, d, view, vm, newest, newest.Name, work.Progress); err != nil {
 		return err
 	}
 	note.Sent = newest.ID()
@@ -175,10 +188,11 @@ func (m *Maker) tidy(ctx context.Context, d *depot.Depot, view *state.View, p mo
 	if !due {
 		return
 	}
-	deleted, err := d.Clean(ctx)
+	cleaned, err := d.Clean(ctx)
+	m.reportLost(ctx, p.Backups.Target, cleaned.Missing)
 	if err != nil {
 		m.Log.Warn("backup target was not cleaned", "target", p.Backups.Target, "err", err)
-	} else if deleted > 0 {
-		m.Log.Info("backup target was cleaned", "target", p.Backups.Target, "deleted", deleted)
+	} else if cleaned.Deleted > 0 {
+		m.Log.Info("backup target was cleaned", "target", p.Backups.Target, "deleted", cleaned.Deleted)
 	}
 }

@@ -8,16 +8,17 @@ import (
 	"os"
 
 	"drystone.example/drystone/backend/agent/volumes"
+	"drystone.example/drystone/backend/cluster/meta/command"
 	"drystone.example/drystone/backend/cluster/meta/state"
 	"drystone.example/drystone/backend/model"
 	"drystone.example/drystone/backend/protection/depot"
 	"drystone.example/drystone/backend/protection/outbox"
 )
 
-// Write makes a backup of a machine from one of its snapshots. name is the name of the backup that users see. Write
-// waits while this node already writes writesMost backups.
-func (m *Maker) Write(ctx context.Context, d *depot.Depot, view *state.View, vm model.VM, then model.Moment, name string,
-	progress func(done, total model.Bytes),
+// Write makes a backup of a machine from one of its snapshots. d is the depot at a target, and name is the name of the
+// backup that users see. Write waits while this node already writes writesMost backups.
+func (m *Maker) Write(ctx context.Context, at model.BackupTargetID, d *depot.Depot, view *state.View, vm model.VM,
+	then model.Moment, name string, progress func(done, total model.Bytes),
 ) (h depot.Head, err error) {
 	select {
 	case m.turns <- struct{}{}:
@@ -74,7 +75,24 @@ func (m *Maker) Write(ctx context.Context, d *depot.Depot, view *state.View, vm 
 		}
 	}
 	have := func(id model.SnapshotID) bool { _, err := view.Snapshot(id); return err == nil }
-	return d.Write(ctx, b, inputs, have, func(done model.Bytes) { progress(done, total) })
+	h, err = d.Write(ctx, b, inputs, have, func(done model.Bytes) { progress(done, total) })
+	m.reportLost(ctx, at, d.Lost())
+	return h, err
+}
+
+// reportLost raises the alarm for a target that has lost packs of earlier backups. Damage that is known stays, because it
+// may name the backups.
+func (m *Maker) reportLost(ctx context.Context, at model.BackupTargetID, packs int) {
+	if t, err := m.Meta.Local().BackupTarget(at); packs == 0 || err != nil || t.Damage != "" {
+		return
+	}
+	_, err := m.Meta.Apply(ctx, model.System, command.BackupVerified{
+		Target: at, Partly: true,
+		Damage: fmt.Sprintf("%d objects with data of backups are missing; a rule of the server may have deleted them", packs),
+	})
+	if err != nil {
+		m.Log.Warn("missing data of backups was not reported", "target", at, "err", err)
+	}
 }
 
 // A snapshot is a depot.Source for a snapshot of a volume.

@@ -21,7 +21,7 @@ const (
 	backupMagic = "DRYBACK\x01"
 	headMost    = 16 << 10
 	bodyMost    = 256 << 20 // uncompressed; enough for volumes of about 100 TiB
-	headsOnce   = 16        // heads that are read at the same time
+	headsOnce   = 32        // heads that are read at the same time
 )
 
 // The folders of finished and unfinished backups.
@@ -43,14 +43,6 @@ type Head struct {
 	Quiesced bool             `json:"quiesced,omitempty"`
 	Size     model.Bytes      `json:"size_bytes"` // size of the machine's disks
 	Sent     model.Bytes      `json:"sent_bytes"` // data that was written to the target for this backup
-}
-
-// For returns the time that decides whether schedules keep the backup.
-func (h Head) For() time.Time {
-	if h.Due.IsZero() {
-		return h.Taken
-	}
-	return h.Due
 }
 
 // A Backup is a machine at one moment.
@@ -118,7 +110,14 @@ func (d *Depot) write(ctx context.Context, folder string, b Backup) error {
 	}
 	data := binary.LittleEndian.AppendUint32([]byte(backupMagic), uint32(len(head)+overhead))
 	data = l.seal(data, head)
-	return d.create(ctx, name, l.seal(data, compressor.EncodeAll(body, nil)))
+	data = l.seal(data, compressor.EncodeAll(body, nil))
+	if err := d.create(ctx, name, data); err != nil {
+		return err
+	}
+	if kept, err := d.has(ctx, name, int64(len(data))); err == nil && !kept { // after an error, the backup counts as made
+		return errors.Join(forgotten(), d.store.Delete(ctx, name))
+	}
+	return nil
 }
 
 // headOf decodes the head of a backup from the beginning of its object. It also returns the end of the head.
@@ -195,15 +194,39 @@ func (d *Depot) read(ctx context.Context, folder string, vm model.VMID, id ID) (
 type Listed struct {
 	Head
 
-	Err error
+	Err    error
+	stored time.Time // by the target's clock
+}
+
+// Age compares two backups by the time that they show. A backup cannot show a later time than the one at which it was stored.
+// If it does, a clock was wrong, and the time at which it was stored counts.
+func (l Listed) Age(o Listed) int {
+	at := func(l Listed) time.Time {
+		if l.Taken.Sub(l.stored) >= model.WrongClock {
+			return l.stored
+		}
+		return l.Taken
+	}
+	return at(l).Compare(at(o))
 }
 
 // List returns the backups of a machine, or of all machines if vm is zero, oldest first.
 func (d *Depot) List(ctx context.Context, vm model.VMID) ([]Listed, error) {
-	return d.list(ctx, backups, vm)
+	return d.list(ctx, backups, vm, nil)
 }
 
-func (d *Depot) list(ctx context.Context, folder string, vm model.VMID) ([]Listed, error) {
+// ListAgain returns all backups, oldest first. It reads only those that are not in known, an earlier list.
+func (d *Depot) ListAgain(ctx context.Context, known []Listed) ([]Listed, error) {
+	return d.list(ctx, backups, 0, known)
+}
+
+func (d *Depot) list(ctx context.Context, folder string, vm model.VMID, known []Listed) ([]Listed, error) {
+	before := make(map[string]Listed, len(known))
+	for _, l := range known {
+		if l.Err == nil {
+			before[objectOf(folder, l.VM, l.ID)] = l
+		}
+	}
 	in := folder
 	if vm != 0 {
 		in = path.Join(folder, vm.String())
@@ -216,6 +239,10 @@ func (d *Depot) list(ctx context.Context, folder string, vm model.VMID) ([]Liste
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(headsOnce)
 	for i, o := range objects {
+		if l, is := before[o.Name]; is && l.stored.Equal(o.Made) {
+			out[i] = l
+			continue
+		}
 		group.Go(func() error {
 			var err error
 			out[i], err = d.readHead(ctx, folder, o)
@@ -226,7 +253,7 @@ func (d *Depot) list(ctx context.Context, folder string, vm model.VMID) ([]Liste
 		return nil, err
 	}
 	out = slices.DeleteFunc(out, func(l Listed) bool { return l.VM == 0 })
-	slices.SortStableFunc(out, func(a, b Listed) int { return a.For().Compare(b.For()) })
+	slices.SortStableFunc(out, Listed.Age)
 	return out, nil
 }
 
@@ -238,6 +265,7 @@ func (d *Depot) readHead(ctx context.Context, folder string, o Object) (l Listed
 	if err != nil || id.UnmarshalText([]byte(path.Base(o.Name))) != nil || o.Name != objectOf(folder, vm, id) {
 		return l, nil //nolint:nilerr // not a file of the depot
 	}
+	l.stored = o.Made
 	data, err := d.store.Read(ctx, o.Name, 0, len(backupMagic)+lengthOf+headMost)
 	if err == nil {
 		l.Head, _, err = d.headOf(o.Name, vm, id, data)
@@ -246,7 +274,7 @@ func (d *Depot) readHead(ctx context.Context, folder string, o Object) (l Listed
 	case model.NotFound:
 		return Listed{}, nil
 	case model.Corrupt:
-		return Listed{Head: Head{VM: vm, ID: id, Taken: o.Made}, Err: err}, nil
+		return Listed{Head: Head{VM: vm, ID: id, Taken: o.Made}, Err: err, stored: o.Made}, nil
 	}
 	return l, err
 }

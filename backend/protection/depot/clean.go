@@ -128,20 +128,24 @@ func (d *Depot) clock(ctx context.Context) (now time.Time, err error) {
 	return now, errors.Join(err, d.store.Delete(ctx, name))
 }
 
+// A Cleaned is the result of a cleaning: the number of packs that it has deleted, and of those that backups need but that
+// are gone.
+type Cleaned struct{ Deleted, Missing int }
+
 // Clean deletes the packs that no backup has used for a day. It does nothing if the last cleaning was less
-// than a day ago. It returns the number of deleted packs.
-func (d *Depot) Clean(ctx context.Context) (deleted int, err error) {
+// than a day ago. If packs that backups need are gone, it marks them, so that the next backups send their data again.
+func (d *Depot) Clean(ctx context.Context) (c Cleaned, err error) {
 	last, err := d.newestRound(ctx)
 	if err != nil {
-		return 0, err
+		return c, err
 	}
 	now, err := d.clock(ctx)
 	if err != nil || last.number > 0 && now.Sub(last.made) < roundEvery {
-		return 0, err
+		return c, err
 	}
 	there, err := d.packs(ctx)
 	if err != nil {
-		return 0, err
+		return c, err
 	}
 	next := round{number: last.number + 1, Packs: map[ID]bool{}}
 	for pack, o := range there {
@@ -149,25 +153,55 @@ func (d *Depot) Clean(ctx context.Context) (deleted int, err error) {
 			next.Packs[pack] = true
 		}
 	}
-	if err := d.named(ctx, now, func(pack ID) { delete(next.Packs, pack) }); err != nil {
-		return 0, err
+	unlisted := map[ID]bool{}
+	if err := d.named(ctx, now, func(pack ID) {
+		delete(next.Packs, pack)
+		if _, listed := there[pack]; !listed {
+			unlisted[pack] = true
+		}
+	}); err != nil {
+		return c, err
+	}
+	if c.Missing, err = d.missing(ctx, unlisted); err != nil {
+		return c, err
 	}
 	if err := d.createRound(ctx, next); err != nil {
 		if model.CodeOf(err) == model.Conflict {
 			err = nil // another node has begun this round
 		}
-		return 0, err
+		return c, err
 	}
 	for pack := range next.Packs {
 		if !last.Packs[pack] {
 			continue
 		}
 		if err := errors.Join(d.store.Delete(ctx, packName(pack)), d.store.Delete(ctx, path.Join(marked, pack.String()))); err != nil {
-			return deleted, err
+			return c, err
 		}
-		deleted++
+		c.Deleted++
 	}
-	return deleted, d.sweep(ctx, last, now)
+	return c, d.sweep(ctx, last, now)
+}
+
+// missing marks the packs that are gone, and counts them. The others were written after the packs were listed.
+func (d *Depot) missing(ctx context.Context, packs map[ID]bool) (n int, err error) {
+	if len(packs) == 0 {
+		return 0, nil
+	}
+	there, err := d.packs(ctx)
+	if err != nil {
+		return 0, err
+	}
+	for pack := range packs {
+		if _, is := there[pack]; is {
+			continue
+		}
+		if err := d.mark(ctx, pack, nil); err != nil {
+			return n, err
+		}
+		n++
+	}
+	return n, nil
 }
 
 // named calls each with the packs that any finished or unfinished backup uses. If a backup cannot be read, named
@@ -223,17 +257,17 @@ func (d *Depot) sweep(ctx context.Context, last round, now time.Time) error {
 	return errors.Join(errs...)
 }
 
-// Expire deletes old backups of a machine. drop gets the scheduled times of the backups, oldest first, and
-// returns the indexes of those to delete. The newest backup always stays.
+// Expire deletes old scheduled backups of a machine. drop gets their scheduled times, oldest first, and returns the indexes
+// of those to delete. The newest one always stays, and so do backups that a user made.
 func (d *Depot) Expire(ctx context.Context, vm model.VMID, drop func([]time.Time) []int) error {
 	all, err := d.List(ctx, vm)
 	if err != nil {
 		return err
 	}
-	all = slices.DeleteFunc(all, func(l Listed) bool { return l.Err != nil }) // Verify reports them
+	all = slices.DeleteFunc(all, func(l Listed) bool { return l.Err != nil || l.Due.IsZero() }) // Verify reports errors
 	times := make([]time.Time, len(all))
 	for i, l := range all {
-		times[i] = l.For()
+		times[i] = l.Due
 	}
 	for _, i := range drop(times) {
 		if i == len(all)-1 {

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -312,4 +313,84 @@ func pageOf(t *testing.T, d *Depot, id ID, page int) place {
 		t.Fatal(err)
 	}
 	return table[page].place
+}
+
+// Rules delete only scheduled backups. One that a user made before an upgrade stays.
+func TestExpireKeepsBackupsByHand(t *testing.T) {
+	to, _ := create(t, newMemory())
+	began := time.Now()
+	var made []ID
+	for i, due := range []time.Time{began, {}, began.Add(time.Hour), {}, began.Add(2 * time.Hour)} {
+		b := Backup{Head: Head{ID: newID(), VM: testVM, Name: "web", Taken: began.Add(time.Duration(i) * 30 * time.Minute), Due: due}}
+		if err := to.write(t.Context(), backups, b); err != nil {
+			t.Fatal(err)
+		}
+		made = append(made, b.ID)
+	}
+	if err := to.Expire(t.Context(), testVM, func([]time.Time) []int { return []int{0, 1} }); err != nil {
+		t.Fatal(err)
+	}
+	left, err := to.List(t.Context(), testVM)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []ID
+	for _, l := range left {
+		got = append(got, l.ID)
+	}
+	if want := []ID{made[1], made[3], made[4]}; !slices.Equal(got, want) {
+		t.Errorf("%v are left, want %v", got, want)
+	}
+}
+
+// A leader's clock was ahead during one backup. The backups after it are newer all the same.
+func TestBackupsAfterAWrongClock(t *testing.T) {
+	to, _ := create(t, newMemory())
+	for i, ahead := range []time.Duration{0, 60 * 24 * time.Hour, 0, 0} {
+		b := Backup{Head: Head{ID: newID(), VM: testVM, Name: "web", Snapshot: strconv.Itoa(i), Taken: time.Now().Add(ahead)}}
+		if err := to.write(t.Context(), backups, b); err != nil {
+			t.Fatal(err)
+		}
+	}
+	list, err := to.List(t.Context(), testVM)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, l := range list {
+		if l.Snapshot != strconv.Itoa(i) {
+			t.Errorf("backup %s is number %d in the list", l.Snapshot, i)
+		}
+	}
+}
+
+// A rule of the server has deleted data that backups need. The next cleaning notices it, and the next backup is complete.
+func TestDataIsGone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, s := t.Context(), newMemory()
+		to, _ := create(t, s)
+		d := full(8)
+		if _, err := d.backUp(ctx, to); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(25 * time.Hour)
+		if c, err := to.Clean(ctx); err != nil || c.Missing > 0 {
+			t.Errorf("nothing is gone: %+v, %v", c, err)
+		}
+		for _, pack := range packsOf(s) {
+			if err := s.Delete(ctx, pack); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(25 * time.Hour)
+		if c, err := to.Clean(ctx); err != nil || c.Missing == 0 {
+			t.Errorf("all data is gone: %+v, %v", c, err)
+		}
+		h, err := d.backUp(ctx, to)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := restored(ctx, to, h.ID); err != nil || !bytes.Equal(got, d.now) {
+			t.Errorf("the next backup is not complete: %v", err)
+		}
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"sync/atomic"
 
 	"drystone.example/drystone/backend/model"
 )
@@ -29,6 +30,7 @@ type Depot struct {
 	store Store
 	vault vault
 	id    ID
+	lost  atomic.Int32 // see Lost
 }
 
 // Create makes a new depot in a store. If the store has one already, Create fails with model.Conflict.
@@ -46,12 +48,21 @@ func Create(ctx context.Context, store Store, key model.Secret) (*Depot, error) 
 	if err != nil {
 		return nil, fmt.Errorf("encode the format: %w", err)
 	}
-	if err := store.Create(ctx, formatName, append(text, '\n')); model.CodeOf(err) == model.Conflict {
-		if f, err := readFormat(ctx, store); err != nil || f.ID != d.id { // if the ID is ours, Create succeeded and only its answer was lost
-			return nil, model.Errorf(model.Conflict, "this folder or bucket is a backup target already; attach it with its recovery key")
+	// Some S3 servers overwrite an object that exists. So Create looks before it writes, and afterwards.
+	if _, err := readFormat(ctx, store); model.CodeOf(err) != model.NotFound {
+		if err == nil || model.CodeOf(err) == model.Corrupt || model.CodeOf(err) == model.Invalid {
+			err = model.Errorf(model.Conflict, "this folder or bucket is a backup target already; attach it with its recovery key")
 		}
-	} else if err != nil {
 		return nil, err
+	}
+	if err := store.Create(ctx, formatName, append(text, '\n')); err != nil && model.CodeOf(err) != model.Conflict {
+		return nil, err
+	}
+	switch f, err := readFormat(ctx, store); { // if the answer was lost, the repeated request had a conflict with itself
+	case err != nil:
+		return nil, err
+	case f.ID != d.id:
+		return nil, model.Errorf(model.Conflict, "another cluster has just made this folder or bucket its backup target; attach it with its recovery key")
 	}
 	return d, nil
 }

@@ -99,7 +99,7 @@ func (d *disk) backUp(ctx context.Context, to *Depot) (Head, error) {
 	snap := d.last
 	size := model.Bytes(len(d.kept[snap]))
 	b := Backup{
-		Head:    Head{VM: testVM, Name: "web", Snapshot: fmt.Sprintf("s%d", uint64(snap)), Moment: snap, Taken: time.Now()},
+		Head:    Head{VM: testVM, Name: "web", Snapshot: fmt.Sprintf("s%d", uint64(snap)), Moment: snap, Taken: time.Now(), Due: time.Now()},
 		Machine: model.VM{ID: testVM, Name: "web"}, Networks: []string{"default"},
 	}
 	have := func(id model.SnapshotID) bool { _, there := d.kept[id]; return there }
@@ -236,6 +236,147 @@ func TestOnlyChangesAreSent(t *testing.T) {
 		next, err := d.backUp(t.Context(), to)
 		if err != nil || next.Sent > 2*model.PageSize {
 			t.Errorf("with the snapshot before gone (%v) one page sends %d bytes, %v", gone, next.Sent, err)
+		}
+	}
+}
+
+// Only new backups are read when a list is made again.
+func TestListAgain(t *testing.T) {
+	s := newMemory()
+	to, _ := create(t, s)
+	d := newDisk(4 * pageSize)
+	var known []Listed
+	for n := range 5 {
+		d.now[0], d.since[0] = byte(n+1), true
+		d.cut()
+		if _, err := d.backUp(t.Context(), to); err != nil {
+			t.Fatal(err)
+		}
+		before := s.left
+		all, err := to.ListAgain(t.Context(), known)
+		if err != nil || len(all) != n+1 || all[n].Snapshot != fmt.Sprintf("s%d", n+1) {
+			t.Fatalf("listed: %v, %v", all, err)
+		}
+		if sent := before - s.left; sent != 2 { // for the list and the new backup
+			t.Errorf("a list of %d backups needs %d requests, want 2", n+1, sent)
+		}
+		known = all
+	}
+}
+
+// A rule of the server deletes an old pack, or a disk of the server cuts it short. The next backup sends its data again,
+// and can be restored.
+func TestLostPacksAreSentAgain(t *testing.T) {
+	for _, short := range []bool{false, true} {
+		s := newMemory()
+		to, _ := create(t, s)
+		d := newDisk(64 * pageSize)
+		for i := range d.now {
+			d.now[i] = byte(i / pageSize)
+		}
+		d.since[0] = true
+		d.cut()
+		if _, err := d.backUp(t.Context(), to); err != nil {
+			t.Fatal(err)
+		}
+		packs, err := to.packs(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, o := range packs {
+			if o.Size--; short {
+				s.objects[o.Name], s.data[o.Name] = o, s.data[o.Name][:o.Size]
+			} else if err := s.Delete(t.Context(), o.Name); err != nil {
+				t.Fatal(err)
+			}
+		}
+		d.now[0]++
+		d.cut()
+		h, err := d.backUp(t.Context(), to)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := restored(t.Context(), to, h.ID); err != nil || !bytes.Equal(got, d.now) {
+			t.Errorf("cut short %v: the backup after the loss cannot be restored: %v", short, err)
+		}
+		if to.Lost() != len(packs) {
+			t.Errorf("cut short %v: %d lost packs are reported, want %d", short, to.Lost(), len(packs))
+		}
+	}
+}
+
+// A forgetful store reports success for objects that it does not keep, or of which it keeps only a part.
+type forgetful struct {
+	*memory
+
+	folder string
+	keeps  int // bytes
+}
+
+func (f forgetful) Create(ctx context.Context, name string, data []byte) error {
+	switch {
+	case !strings.HasPrefix(name, f.folder):
+	case f.keeps == 0:
+		return nil
+	default:
+		data = data[:f.keeps]
+	}
+	return f.memory.Create(ctx, name, data)
+}
+
+// A backup is made only when the target has kept all of it. Otherwise it is not listed either.
+func TestForgetfulStore(t *testing.T) {
+	for _, folder := range []string{packed, backups} {
+		for _, keeps := range []int{0, 100} {
+			to, _ := create(t, forgetful{newMemory(), folder + "/", keeps})
+			d := full(4)
+			if _, err := d.backUp(t.Context(), to); model.CodeOf(err) != model.Unavailable {
+				t.Errorf("the store keeps %d bytes of objects below %s, and the backup ends with %v", keeps, folder, err)
+			}
+			if list, err := to.List(t.Context(), testVM); err != nil || len(list) > 0 {
+				t.Errorf("the store keeps %d bytes of objects below %s, and %d backups are listed, %v", keeps, folder, len(list), err)
+			}
+		}
+	}
+}
+
+// A stale store lists no packs yet.
+type stale struct{ *memory }
+
+func (s stale) List(ctx context.Context, folder string) ([]Object, error) {
+	if folder == packed {
+		return nil, nil
+	}
+	return s.memory.List(ctx, folder)
+}
+
+// A large backup has more packs than the next one looks for. If many are gone, it finds each of them. An old list of the
+// store makes no pack look lost.
+func TestManyLostPacks(t *testing.T) {
+	const all, lost = 2 * looksMost, looksMost + 1 // any looksMost packs have a lost one
+	for _, s := range []Store{newMemory(), stale{newMemory()}} {
+		to, _ := create(t, s)
+		w := writer{depot: to, broken: map[ID]Object{}, base: Backup{Volumes: make([]Volume, 1)}}
+		for i := range all {
+			u := usage{Pack: newID(), Size: 10, Used: 5}
+			w.base.Volumes[0].Packs = append(w.base.Volumes[0].Packs, u)
+			if i < lost {
+				continue
+			}
+			if err := s.Create(t.Context(), packName(u.Pack), make([]byte, 10)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := w.findLost(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		for i, u := range w.base.Volumes[0].Packs {
+			if w.usable(u.Pack) != (i >= lost) {
+				t.Fatalf("%T: pack %d of %d is usable: %v", s, i, all, w.usable(u.Pack))
+			}
+		}
+		if to.Lost() != lost {
+			t.Errorf("%T: %d lost packs are reported, want %d", s, to.Lost(), lost)
 		}
 	}
 }

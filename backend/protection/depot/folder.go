@@ -9,15 +9,24 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"sync"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"drystone.example/drystone/backend/model"
 )
 
-// folderRequests is how many requests to the file system may run at the same time. Without a limit, they would pile up
-// if a network file system does not answer, because the kernel cannot cancel them.
-const folderRequests = 16
+const (
+	// folderRequests is how many requests to folders with the same parent may run at the same time. Without a limit, they
+	// would pile up if a network file system does not answer, because the kernel cannot cancel them.
+	folderRequests = 16
+	// folderTime is how long a request may take.
+	folderTime = 10 * time.Minute
+)
+
+// turnsIn has the slots for requests, by parent folder. Requests without an answer outlive their Folder, so the slots do too.
+var turnsIn sync.Map // string → chan struct{}
 
 // unfinished is the folder for files that are being written.
 const unfinished = "tmp"
@@ -31,7 +40,8 @@ type Folder struct {
 
 // OpenFolder opens a folder in an existing parent. With create it makes a missing folder.
 func OpenFolder(ctx context.Context, parent, name string, create bool) (*Folder, error) {
-	f := &Folder{turns: make(chan struct{}, folderRequests)}
+	turns, _ := turnsIn.LoadOrStore(parent, make(chan struct{}, folderRequests))
+	f := &Folder{turns: turns.(chan struct{})} //nolint:errcheck,forcetypeassert // see turnsIn
 	return f, f.do(ctx, func() error {
 		in, err := os.OpenRoot(parent)
 		if err != nil {
@@ -56,11 +66,16 @@ func (f *Folder) Close() error {
 	return f.root.Close()
 }
 
-// do runs a request to the file system. If ctx ends first, the request continues in the background, and the
+// do runs a request to the file system. If ctx or folderTime ends first, the request continues in the background, and the
 // caller must not read the variables that it writes.
 func (f *Folder) do(ctx context.Context, request func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, folderTime)
+	defer cancel()
 	silent := func() error {
-		return model.Errorf(model.Unavailable, "the folder of the backup target does not answer: %w", context.Cause(ctx))
+		if errors.Is(ctx.Err(), context.Canceled) {
+			return fmt.Errorf("use the folder of the backup target: %w", context.Cause(ctx))
+		}
+		return model.Errorf(model.Unavailable, "the folder of the backup target does not answer")
 	}
 	select {
 	case f.turns <- struct{}{}:
@@ -172,7 +187,11 @@ func (f *Folder) Read(ctx context.Context, name string, off int64, n int) ([]byt
 			return err
 		}
 		defer file.Close() //nolint:errcheck // the file was only read
-		p := make([]byte, n)
+		info, err := file.Stat()
+		if err != nil {
+			return err
+		}
+		p := make([]byte, min(int64(n), max(0, info.Size()-off)))
 		got, err := file.ReadAt(p, off)
 		if errors.Is(err, io.EOF) {
 			err = nil

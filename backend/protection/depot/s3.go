@@ -9,23 +9,35 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
 
 	"drystone.example/drystone/backend/model"
 )
 
 const (
 	dialTime = 10 * time.Second
-	headTime = time.Minute
-	// requestTime is how long a request may take. A pack takes that long at 28 kB per second.
-	requestTime = 10 * time.Minute
-	// tries is how many times a request is sent if the server does not answer.
+	// stallTime is how long a request may make no progress. Many uploads may share a slow line.
+	stallTime = 2 * time.Minute
+	// unsentMost is how much data the kernel keeps that it has not sent yet. With more, it would seem that a slow upload had
+	// ended, and that the server did not answer.
+	unsentMost = 128 << 10
+	// requestTime is how long a request may take. A pack takes that long at 800 bytes per second.
+	requestTime = 6 * time.Hour
+	// tries is how many times the library sends a request within a second.
 	tries = 3
+	// patience is how long a request is repeated if the server is busy or out of reach, but has answered before. Busy
+	// servers of large providers may need minutes, and so do routers that restart.
+	patience  = 5 * time.Minute
+	pauseMost = 30 * time.Second
 )
 
 // An S3 is a Store in a bucket, below a prefix.
@@ -34,7 +46,11 @@ type S3 struct {
 	net    *http.Transport
 	host   string
 	bucket string
-	prefix string // empty, or ends with a slash
+	prefix string        // empty, or ends with a slash
+	first  time.Duration // pause before a request is repeated
+
+	answered atomic.Bool // the server has carried out a request
+	plain    atomic.Bool // the server refuses conditional writes
 }
 
 // OpenS3 returns a Store for a bucket. allowed checks each address before a connection, after names were
@@ -44,16 +60,28 @@ func OpenS3(t model.BackupTarget, allowed func(netip.Addr) error) (*S3, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := net.Dialer{Timeout: dialTime, Control: func(_, address string, _ syscall.RawConn) error {
+	d := net.Dialer{Timeout: dialTime, Control: func(_, address string, raw syscall.RawConn) error {
 		to, err := netip.ParseAddrPort(address)
 		if err != nil {
 			return fmt.Errorf("read address: %w", err)
 		}
-		return allowed(to.Addr().Unmap().WithZone(""))
+		if err := allowed(to.Addr().Unmap().WithZone("")); err != nil {
+			return err
+		}
+		return raw.Control(func(fd uintptr) {
+			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsentMost) // only for slow lines
+		})
 	}}
-	s := &S3{host: at.Host, bucket: at.Name, prefix: at.Prefix, net: &http.Transport{
-		Proxy: nil, DialContext: d.DialContext, DisableCompression: true, TLSHandshakeTimeout: dialTime,
-		ResponseHeaderTimeout: headTime, MaxResponseHeaderBytes: 64 << 10, MaxIdleConnsPerHost: 2 * tablesOnce, IdleConnTimeout: time.Minute,
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		c, err := d.DialContext(ctx, network, address)
+		if err != nil {
+			return nil, err //nolint:wrapcheck // explain does it
+		}
+		return moving{c}, nil
+	}
+	s := &S3{first: time.Second, host: at.Host, bucket: at.Name, prefix: at.Prefix, net: &http.Transport{
+		Proxy: nil, DialContext: dial, DisableCompression: true, TLSHandshakeTimeout: dialTime,
+		ResponseHeaderTimeout: stallTime, MaxResponseHeaderBytes: 64 << 10, MaxIdleConnsPerHost: headsOnce, IdleConnTimeout: time.Minute,
 	}}
 	c, err := minio.New(at.Host, &minio.Options{
 		Creds: credentials.NewStaticV4(t.AccessKey, t.SecretKey.Reveal(), ""), Secure: at.TLS,
@@ -66,67 +94,190 @@ func OpenS3(t model.BackupTarget, allowed func(netip.Addr) error) (*S3, error) {
 	return s, nil
 }
 
+// A moving connection fails if it makes no progress for stallTime.
+type moving struct{ net.Conn }
+
+func (c moving) Read(p []byte) (int, error) {
+	if err := c.SetDeadline(time.Now().Add(stallTime)); err != nil {
+		return 0, err //nolint:wrapcheck // it is the same connection
+	}
+	return c.Conn.Read(p) //nolint:wrapcheck // it is the same connection
+}
+
+func (c moving) Write(p []byte) (int, error) {
+	if err := c.SetDeadline(time.Now().Add(stallTime)); err != nil { // also for the answer, for which another goroutine waits
+		return 0, err //nolint:wrapcheck // it is the same connection
+	}
+	return c.Conn.Write(p) //nolint:wrapcheck // it is the same connection
+}
+
 // Close implements Store.
 func (s *S3) Close() error {
 	s.net.CloseIdleConnections()
 	return nil
 }
 
-// Create implements Store. If an answer is lost, the repeated request fails with model.Conflict.
+// patiently sends a request, and repeats it after faults that may pass.
+func (s *S3) patiently(ctx context.Context, request func(context.Context) error) error {
+	pause := s.first
+	for began := time.Now(); ; pause = min(2*pause, pauseMost) {
+		try, cancel := context.WithTimeout(ctx, requestTime)
+		err := request(try)
+		cancel()
+		if err == nil {
+			s.answered.Store(true)
+			return nil
+		}
+		if !passes(err) || !s.answered.Load() || time.Since(began) > patience {
+			return s.explain(err)
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return s.explain(err)
+		}
+	}
+}
+
+// passes reports whether the same request may succeed later.
+func passes(err error) bool {
+	if _, refused := errors.AsType[*model.Error](err); refused { // the address
+		return false
+	}
+	answer := minio.ToErrorResponse(err)
+	switch answer.StatusCode {
+	case 0, http.StatusTooManyRequests, http.StatusRequestTimeout:
+		return true
+	case http.StatusConflict:
+		return answer.Code == "ConditionalRequestConflict" || answer.Code == "OperationAborted"
+	case http.StatusNotImplemented, http.StatusInsufficientStorage:
+		return false
+	}
+	return answer.StatusCode >= http.StatusInternalServerError
+}
+
+// Create implements Store. If an answer is lost, the repeated request fails with model.Conflict. Some servers overwrite an
+// object although they were asked not to.
 func (s *S3) Create(ctx context.Context, name string, data []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTime)
-	defer cancel()
-	o := minio.PutObjectOptions{ContentType: "application/octet-stream", DisableMultipart: true}
-	o.SetMatchETagExcept("*") // If-None-Match
+	return s.patiently(ctx, func(ctx context.Context) error {
+		err := s.put(ctx, name, data)
+		if minio.ToErrorResponse(err).StatusCode == http.StatusNotImplemented && !s.plain.Swap(true) {
+			err = s.put(ctx, name, data)
+		}
+		return err
+	})
+}
+
+// put stores an object if the name is free. It sends a checksum, because buckets with object lock require one.
+func (s *S3) put(ctx context.Context, name string, data []byte) error {
+	o := minio.PutObjectOptions{ContentType: "application/octet-stream", DisableMultipart: true, SendContentMd5: true}
+	if !s.plain.Load() {
+		o.SetMatchETagExcept("*") // If-None-Match
+	} else if _, err := s.core.StatObject(ctx, s.bucket, s.prefix+name, minio.StatObjectOptions{}); err == nil {
+		return minio.ErrorResponse{StatusCode: http.StatusPreconditionFailed, Code: minio.PreconditionFailed}
+	} else if minio.ToErrorResponse(err).StatusCode != http.StatusNotFound {
+		return err //nolint:wrapcheck // explain does it
+	}
 	_, err := s.core.Client.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(data), int64(len(data)), o)
-	return s.explain(err)
+	return err //nolint:wrapcheck // explain does it
 }
 
 // Read implements Store.
-func (s *S3) Read(ctx context.Context, name string, off int64, n int) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTime)
-	defer cancel()
-	var o minio.GetObjectOptions
-	if err := o.SetRange(off, off+int64(n)-1); err != nil {
-		return nil, fmt.Errorf("ask for a range: %w", err)
-	}
-	body, _, _, err := s.core.GetObject(ctx, s.bucket, s.prefix+name, o)
-	if err != nil {
-		if minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable {
-			return nil, nil // the object ends before off
+func (s *S3) Read(ctx context.Context, name string, off int64, n int) (data []byte, err error) {
+	err = s.patiently(ctx, func(ctx context.Context) error {
+		var o minio.GetObjectOptions
+		from := len(data)
+		if err := o.SetRange(off+int64(from), off+int64(n)-1); err != nil {
+			return fmt.Errorf("ask for a range: %w", err)
 		}
-		return nil, s.explain(err)
+		body, object, header, err := s.core.GetObject(ctx, s.bucket, s.prefix+name, o)
+		if err != nil {
+			if minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable {
+				return nil // the object ends before off
+			}
+			return err //nolint:wrapcheck // explain does it
+		}
+		defer body.Close()
+		if object.Size < 0 || off+int64(from) > 0 && header.Get("Content-Range") == "" {
+			return model.Errorf(model.Unavailable, "the S3 server %s does not send the part of an object that it was asked for", s.host)
+		}
+		size := int(min(object.Size, int64(n-from)))
+		data = slices.Grow(data, size)[:from+size]
+		got, err := io.ReadFull(body, data[from:])
+		data = data[:from+got] // a repeated request continues there
+		return err             //nolint:wrapcheck // explain does it
+	})
+	if err != nil {
+		return nil, err
 	}
-	defer body.Close()
-	p := make([]byte, n)
-	got, err := io.ReadFull(body, p)
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		err = nil // the caller checks the length
-	}
-	return p[:got], s.explain(err)
+	return data, nil
 }
 
-// List implements Store.
-func (s *S3) List(ctx context.Context, folder string) (out []Object, err error) {
-	ctx, cancel := context.WithCancel(ctx) // ends the library's goroutine
-	defer cancel()
-	for o := range s.core.Client.ListObjects(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix + folder + "/", Recursive: true}) {
-		if o.Err != nil {
-			return nil, s.explain(o.Err)
-		}
-		if len(out) == maxObjects {
-			return nil, tooMany()
-		}
-		out = append(out, Object{Name: strings.TrimPrefix(o.Key, s.prefix), Size: o.Size, Made: o.LastModified})
+// List implements Store. Servers send at most 1,000 names at a time. So after the first ones, List asks for the names with
+// each first digit at the same time.
+func (s *S3) List(ctx context.Context, folder string) ([]Object, error) {
+	const first, digits = 1000, "123456789abcdef"
+	var total atomic.Int64
+	out, last, err := s.list(ctx, folder, "", "", first, &total)
+	if err != nil || len(out) < first {
+		return out, err
 	}
-	return out, nil
+	parts := make([][]Object, len(digits)+1)
+	group, ctx := errgroup.WithContext(ctx)
+	for i := range parts {
+		after, until := last, ""
+		if i < len(digits) {
+			if until = s.prefix + folder + "/" + digits[i:i+1]; until <= last {
+				continue
+			}
+		}
+		group.Go(func() (err error) {
+			parts[i], _, err = s.list(ctx, folder, after, until, maxObjects, &total)
+			return err
+		})
+		last = until
+	}
+	if err := group.Wait(); err != nil {
+		return nil, err
+	}
+	return append(out, slices.Concat(parts...)...), nil
+}
+
+// list returns up to most objects whose keys come after one key, and up to another one unless that is empty. It also returns
+// the key of the last object. total counts the objects of all parts.
+func (s *S3) list(ctx context.Context, folder, after, until string, most int, total *atomic.Int64) (out []Object, last string, err error) {
+	last = after
+	err = s.patiently(ctx, func(ctx context.Context) error {
+		o := minio.ListObjectsOptions{Prefix: s.prefix + folder + "/", Recursive: true, StartAfter: last}
+		for o := range s.core.ListObjectsIter(ctx, s.bucket, o) {
+			if o.Err != nil {
+				return o.Err
+			}
+			if until != "" && o.Key > until {
+				return nil
+			}
+			if total.Add(1) > maxObjects {
+				return tooMany()
+			}
+			last = o.Key
+			out = append(out, Object{Name: strings.TrimPrefix(o.Key, s.prefix), Size: o.Size, Made: o.LastModified})
+			if len(out) == most {
+				return nil
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, "", err
+	}
+	return out, last, nil
 }
 
 // Delete implements Store.
 func (s *S3) Delete(ctx context.Context, name string) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTime)
-	defer cancel()
-	err := s.explain(s.core.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{}))
+	err := s.patiently(ctx, func(ctx context.Context) error {
+		return s.core.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{})
+	})
 	if model.CodeOf(err) == model.NotFound {
 		return nil
 	}
@@ -152,6 +303,12 @@ func (s *S3) explain(err error) error {
 		return model.Errorf(model.Conflict, "the object already exists in the bucket %s", s.bucket)
 	case answer.StatusCode == http.StatusInsufficientStorage, strings.Contains(answer.Code, "StorageFull"), strings.Contains(answer.Code, "Quota"):
 		return model.Errorf(model.NoSpace, "the bucket %s is full", s.bucket)
+	case answer.Code == "RequestTimeTooSkewed":
+		return model.Errorf(model.Unavailable, "the clock of this node differs by more than 15 minutes from that of the S3 server %s", s.host)
+	case answer.Code == "InvalidObjectState":
+		return model.Errorf(model.Unavailable, "the S3 server %s has moved objects of the bucket %s to an archive, from which they cannot be read directly", s.host, s.bucket)
+	case answer.StatusCode == http.StatusMovedPermanently:
+		return model.Errorf(model.Unavailable, "the bucket %s is in another region of the S3 server %s", s.bucket, s.host)
 	case answer.StatusCode == http.StatusForbidden, answer.StatusCode == http.StatusUnauthorized:
 		return model.Errorf(model.Denied,
 			"the S3 server %s refuses the access key, or the key has no access to the bucket %s", s.host, s.bucket)

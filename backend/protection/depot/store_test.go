@@ -215,22 +215,40 @@ func TestFolderIsNotLeft(t *testing.T) {
 	}
 }
 
-// A request to a file system without an answer ends with the caller's context.
+// Requests to a file system without an answer end with the caller's context. They do not pile up, also if the folder is
+// opened for each.
 func TestSilentFolder(t *testing.T) {
-	f, err := OpenFolder(t.Context(), t.TempDir(), "backups", true)
+	dir := t.TempDir()
+	open := func(ctx context.Context) (*Folder, error) { return OpenFolder(ctx, dir, "backups", true) }
+	f, err := open(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	closes(t, f)
 	release := make(chan struct{})
-	defer close(release)
-	ctx, cancel := context.WithCancel(t.Context())
-	asked := make(chan struct{})
-	go func() { <-asked; cancel() }()
-	err = f.do(ctx, func() error { close(asked); <-release; return nil })
-	if model.CodeOf(err) != model.Unavailable {
-		t.Errorf("got %v, want %s", err, model.Unavailable)
+	var ended sync.WaitGroup
+	for range folderRequests {
+		ctx, cancel := context.WithCancel(t.Context())
+		ended.Add(1)
+		if err := f.do(ctx, func() error { defer ended.Done(); cancel(); <-release; return nil }); !errors.Is(err, context.Canceled) {
+			t.Errorf("got %v, want %v", err, context.Canceled)
+		}
 	}
+	late, cancel := context.WithDeadline(t.Context(), time.Now())
+	defer cancel()
+	if _, err := open(late); model.CodeOf(err) != model.Unavailable {
+		t.Errorf("the folder is opened with another request, while %d have no answer: %v", folderRequests, err)
+	}
+	if len(f.turns) != folderRequests {
+		t.Errorf("%d requests have no answer, want %d", len(f.turns), folderRequests)
+	}
+	close(release)
+	ended.Wait()
+	again, err := open(t.Context())
+	if err != nil {
+		t.Fatalf("the folder answers again: %v", err)
+	}
+	closes(t, again)
 }
 
 const (
@@ -238,14 +256,13 @@ const (
 	secretKey = "canary-of-the-secret"
 )
 
-// gateway starts a real S3 server with a bucket on this machine, and returns its address.
-func gateway(t *testing.T) string {
+// gateway starts a real S3 server on this machine, and returns its address. dir gets a folder for the bucket.
+func gateway(t *testing.T, dir string) string {
 	t.Helper()
 	program, err := exec.LookPath("versitygw")
 	if err != nil {
 		t.Fatalf("the S3 server is not installed; run make deps: %v", err)
 	}
-	dir := t.TempDir()
 	if err := os.MkdirAll(filepath.Join(dir, "backups"), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -283,7 +300,7 @@ func bucket(url, secret string) model.BackupTarget {
 
 // A real server meets the contract of a Store. No error contains the secret.
 func TestS3(t *testing.T) {
-	server := gateway(t)
+	server := gateway(t, t.TempDir())
 	s, err := OpenS3(bucket(server+"/backups/of/drystone", secretKey), anywhere)
 	if err != nil {
 		t.Fatal(err)

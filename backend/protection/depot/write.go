@@ -1,6 +1,7 @@
 package depot
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -73,6 +74,9 @@ func (d *Depot) Write(ctx context.Context, b Backup, inputs []Input, have func(m
 	if err := w.stillThere(ctx); err != nil {
 		return Head{}, err
 	}
+	if err := w.arrived(ctx); err != nil {
+		return Head{}, err
+	}
 	w.backup.Sent = w.pages.sent() + w.tables.sent()
 	if err := d.write(ctx, backups, w.backup); err != nil {
 		return Head{}, err
@@ -111,14 +115,16 @@ func (w *writer) begin(ctx context.Context) (err error) {
 	if w.base, err = d.newest(ctx, backups, w.backup.VM, w.have); err != nil {
 		return err
 	}
-	w.left, err = d.newest(ctx, begun, w.backup.VM, w.have)
-	return err
+	if w.left, err = d.newest(ctx, begun, w.backup.VM, w.have); err != nil {
+		return err
+	}
+	return w.findLost(ctx)
 }
 
 // newest returns the newest readable backup of a machine. It prefers backups whose snapshots still exist.
 // If the machine has no readable backup, the result's ID is zero.
 func (d *Depot) newest(ctx context.Context, folder string, vm model.VMID, have func(model.SnapshotID) bool) (Backup, error) {
-	all, err := d.list(ctx, folder, vm)
+	all, err := d.list(ctx, folder, vm, nil)
 	if err != nil {
 		return Backup{}, err
 	}
@@ -397,8 +403,17 @@ func (v *volumeWriter) packs(used map[ID]int64) (out []usage) {
 	return out
 }
 
+// flush writes the packs that are not complete yet. Then it enters their sizes in the volumes that have ended.
 func (w *writer) flush(ctx context.Context) error {
-	return errors.Join(w.pages.flush(ctx), w.tables.flush(ctx))
+	if err := errors.Join(w.pages.flush(ctx), w.tables.flush(ctx)); err != nil {
+		return err
+	}
+	for _, v := range w.backup.Volumes {
+		for i, u := range v.Packs {
+			v.Packs[i].Size = cmp.Or(u.Size, w.pages.sizes[u.Pack], w.tables.sizes[u.Pack])
+		}
+	}
+	return nil
 }
 
 // save stores the progress of the backup. This protects its packs from Clean, and lets the next backup use them if this

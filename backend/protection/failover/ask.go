@@ -65,8 +65,51 @@ func (e *Executor) ask(ctx context.Context, j *job, begin bool) (other model.Fai
 	delete(e.silent, j.ID)
 	e.mu.Unlock()
 	if err == nil {
-		j.other = other.Steps
+		j.other = shortened(other.Steps)
 	}
+	return other, err
+}
+
+// shortened returns the first and the last states of a half, as many as the record keeps.
+func shortened(steps []model.FailoverStep) []model.FailoverStep {
+	const part = model.MaxSteps / 2
+	if len(steps) <= model.MaxSteps {
+		return steps
+	}
+	return slices.Concat(steps[:part], steps[len(steps)-part:])
+}
+
+// askSource asks the source of machines that run here for its half, and begins it if necessary. The source may have lost
+// some machines, for example because a user has deleted them there. It then takes part with the others. If it has none
+// of them, its part is done.
+func (e *Executor) askSource(ctx context.Context, j *job) (model.Failover, error) {
+	other, err := e.ask(ctx, j, j.Kind == model.FailoverUnplanned)
+	if model.CodeOf(err) != model.NotFound && (err != nil || other.State != model.FailoverUndone) {
+		return other, err
+	}
+	p, unpaired := e.peerOf(j.Failover)
+	if unpaired != nil {
+		return other, unpaired
+	}
+	there, unknown := e.inspectSource(ctx, p, j.Failover)
+	if unknown != nil {
+		return other, err
+	}
+	rest := &job{Failover: j.Failover, view: j.view}
+	rest.Machines = nil
+	for i, m := range there.Machines {
+		if m.Here {
+			rest.Machines = append(rest.Machines, j.Machines[i])
+		}
+	}
+	switch {
+	case len(rest.Machines) == 0:
+		return model.Failover{ID: j.ID, State: model.FailoverDone}, nil
+	case err == nil || len(rest.Machines) == len(j.Machines) || j.Kind != model.FailoverUnplanned:
+		return other, err
+	}
+	other, err = e.ask(ctx, rest, true)
+	j.other = rest.other
 	return other, err
 }
 
@@ -89,6 +132,7 @@ func (e *Executor) Routes() []replica.Route {
 			return e.half(ctx, p, req.PathValue("id"))
 		}},
 		{Method: http.MethodPost, Pattern: path + "/{id}/resolve", Do: e.resolveFor},
+		{Method: http.MethodPost, Pattern: path + "/{id}/settle", Do: e.settleFor},
 		{Method: http.MethodPost, Pattern: path + "/{id}/cancel", Do: func(ctx context.Context, p model.Peer, req *http.Request) (any, error) {
 			f, err := e.half(ctx, p, req.PathValue("id"))
 			if err != nil {
@@ -126,11 +170,13 @@ func (e *Executor) beginHalf(ctx context.Context, p model.Peer, req *http.Reques
 	if half, err := e.half(ctx, p, f.ID.String()); model.CodeOf(err) != model.NotFound {
 		return half, err
 	}
-	half := model.Failover{ID: f.ID, Kind: f.Kind, Group: f.Group, Name: f.Name, From: f.From, To: f.To, By: f.By}
+	half := model.Failover{ID: f.ID, Kind: f.Kind, Group: f.Group, Name: f.Name, From: f.From, To: f.To, By: model.Legible(f.By)}
 	half.Machines = slices.Clone(f.Machines)
 	for i := range half.Machines {
-		if half.Machines[i].Schedule = 0; len(f.Schedules) == len(half.Machines) {
-			half.Machines[i].Schedule = sameSchedule(e.Meta.Local(), f.Schedules[i])
+		m := &half.Machines[i]
+		m.Off, m.Disconnected = false, false // the target's affair
+		if m.Schedule = 0; len(f.Schedules) == len(half.Machines) {
+			m.Schedule = sameSchedule(e.Meta.Local(), f.Schedules[i])
 		}
 	}
 	return e.asked(command.Apply(ctx, e.Meta, model.Actor{User: "cluster " + p.Name}, command.FailoverBegin{Failover: half}))

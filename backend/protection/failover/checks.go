@@ -12,9 +12,12 @@ import (
 )
 
 // find returns a new failover to this cluster. ref names a group, or the copy of a peer's machine.
-func (e *Executor) find(view *state.View, ref string) (f model.Failover, err error) {
+func (e *Executor) find(view *state.View, ref string, alone bool) (f model.Failover, err error) {
 	self, _ := view.Cluster()
 	f = model.Failover{Kind: model.FailoverPlanned, To: self.ID}
+	if was, err := view.FindFailover(ref); err == nil && was.State == model.FailoverGiven {
+		return f, givenAway(was)
+	}
 	if g, err := view.FindGroup(ref); err == nil {
 		f.Group, f.Name, f.From = g.ID, g.Name, g.Owner
 		for _, m := range g.Machines {
@@ -33,8 +36,10 @@ func (e *Executor) find(view *state.View, ref string) (f model.Failover, err err
 	if err != nil {
 		return f, model.Errorf(model.NotFound, "there is no group and no copy of a machine with the name %q", ref)
 	}
+	uncopied := func(m model.GroupMachine) bool { _, err := view.Replica(m.VM); return err != nil }
 	for _, g := range view.Groups() {
-		if g.Has(r.VM) && g.Owner == r.Peer {
+		whole := !slices.ContainsFunc(g.Machines, uncopied) // otherwise the group cannot move, and its machines do alone
+		if g.Has(r.VM) && g.Owner == r.Peer && whole && !alone {
 			return f, model.Errorf(model.Conflict, "the machine %s can only move with its group; run: drystone dr planned %s", r.Name, g.Name)
 		}
 	}
@@ -51,8 +56,10 @@ func runsHere(view *state.View, name string, peer model.ClusterID) error {
 	return model.Errorf(model.Conflict, "%s runs at this cluster already; to move it to the cluster %s, run the command there", name, p.Name)
 }
 
-// checkLoss is the code of the check that shows how much data of a machine an unplanned failover loses.
-const checkLoss = "loss"
+const (
+	checkSource = "source" // the source's part in the failover
+	checkLoss   = "loss"   // how much data of a machine an unplanned failover loses
+)
 
 // Checks makes all checks for a failover of a group or a machine to this cluster.
 func (e *Executor) Checks(ctx context.Context, ref string, kind model.FailoverKind) ([]model.Check, error) {
@@ -60,7 +67,7 @@ func (e *Executor) Checks(ctx context.Context, ref string, kind model.FailoverKi
 	if err != nil {
 		return nil, err
 	}
-	f, err := e.find(view, ref)
+	f, err := e.find(view, ref, false)
 	if err != nil {
 		return nil, err
 	}
@@ -70,20 +77,26 @@ func (e *Executor) Checks(ctx context.Context, ref string, kind model.FailoverKi
 
 func (e *Executor) checks(ctx context.Context, view *state.View, f model.Failover) (list []model.Check) {
 	if !f.Testing() {
-		list = append(e.checkSource(ctx, view, f), checkRehearsal(view, f, time.Now()))
+		list = append(e.checkOther(ctx, view, f), checkRehearsal(view, f, time.Now()))
 		list = append(list, checkWitness(ctx, view, f)...)
 	}
 	var machines []model.VM
 	for _, m := range f.Machines {
 		r, err := view.Replica(m.VM)
 		if err != nil {
-			list = append(list, blocks("copy", m.Name, "there is no copy of the machine %s here", m.Name))
+			text := fmt.Sprintf("there is no copy of the machine %s here", m.Name)
+			if f.Group != 0 {
+				text += fmt.Sprintf("; for each other machine of the group, run: drystone dr %s MACHINE", f.Kind)
+			}
+			list = append(list, blocks("copy", m.Name, "%s", text))
 			continue
 		}
 		list = append(list, checkCopy(view, r, m, f.Kind))
-		if !f.Testing() {
-			list = append(list, checkNames(view, r))
+		names := checkNames(view, r)
+		if f.Testing() && names.Verdict == model.CheckBlocks {
+			names.Verdict = model.CheckWarns // a rehearsal uses other names, but a failover would be refused
 		}
+		list = append(list, names)
 		vm, check := e.checkNetworks(view, f, r)
 		list = append(list, check)
 		if vm.Power = model.PowerOn; m.On || f.Testing() || f.Kind == model.FailoverUnplanned && r.On {
@@ -212,6 +225,13 @@ func checkOthers(view *state.View, f model.Failover) model.Check {
 	for _, m := range f.Machines {
 		if other, is := view.FailoverOf(m.VM); is {
 			return blocks("operation", other.ID.String(), "the machine %s is part of another failover; to see it, run: drystone dr show %s", m.Name, other.ID)
+		}
+	}
+	for _, other := range view.Failovers() { // the other cluster may count a machine to it that was deleted here
+		g, err := view.FindGroup(other.Group.String())
+		inIt := func(m model.FailoverMachine) bool { return g.Has(m.VM) }
+		if err == nil && !other.Testing() && !other.State.Ended() && slices.ContainsFunc(f.Machines, inIt) {
+			return blocks("operation", other.ID.String(), "the group %s is in another failover; to see it, run: drystone dr show %s", g.Name, other.ID)
 		}
 	}
 	return fine("operation", "", "no other failover of these machines is under way")

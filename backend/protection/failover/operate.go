@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"drystone.example/drystone/backend/cluster/meta/command"
+	"drystone.example/drystone/backend/cluster/meta/state"
 	"drystone.example/drystone/backend/model"
 	"drystone.example/drystone/backend/protection/replica"
 )
@@ -20,6 +21,13 @@ type Request struct {
 	Commit bool   // commit automatically, once all guests run
 	Points Points // must be empty for a planned failover, which always uses the newest data
 	Accept string // only for an unplanned failover: "NAME: REASON", with which the user accepts its risk and loss
+
+	Off          bool // only for an unplanned failover: an operator starts the machines, and not the failover
+	Disconnected bool // only for an unplanned failover: the machines' network cards are disconnected
+
+	// ByHand means that the caller has asked the source about a single machine and its user about the risk. The machine
+	// may be one of a group, and the source may answer.
+	ByHand bool
 }
 
 // Begin starts to move a group or a machine of a peer to this cluster. If a check blocks the failover, Begin returns an
@@ -29,7 +37,7 @@ func (e *Executor) Begin(ctx context.Context, by model.Actor, r Request) (model.
 	if err != nil {
 		return model.Failover{}, err
 	}
-	f, err := e.find(view, r.Ref)
+	f, err := e.find(view, r.Ref, r.ByHand)
 	for _, was := range view.Failovers() {
 		if r.Key == "" || was.Key != r.Key {
 			continue
@@ -42,23 +50,37 @@ func (e *Executor) Begin(ctx context.Context, by model.Actor, r Request) (model.
 	if err != nil {
 		return f, err
 	}
+	if (r.Off || r.Disconnected) && r.Kind != model.FailoverUnplanned {
+		return f, model.Errorf(model.Invalid, "machines can be left off or disconnected only by an unplanned failover")
+	}
 	if f.Kind = r.Kind; !r.Points.none() {
 		if err := r.Points.apply(view, &f); err != nil {
 			return f, err
 		}
 	}
 	for i := range f.Machines {
-		if f.Testing() {
-			f.Machines[i].Test = model.NewID[model.VMID]()
+		m := &f.Machines[i]
+		if m.Off, m.Disconnected = r.Off, r.Disconnected; f.Testing() {
+			m.Test = model.NewID[model.VMID]()
 		}
 	}
 	f.Checks = e.checks(ctx, view, f)
 	for _, c := range f.Checks {
-		if c.Verdict == model.CheckBlocks {
+		if c.Verdict == model.CheckBlocks && (!r.ByHand || c.Code != checkSource) {
+			if r.ByHand { // no command shows the checks of one machine of a group
+				return f, model.Errorf(model.Conflict, "%s", c.Text)
+			}
 			return f, model.Errorf(model.Conflict, "%s (drystone dr check %s shows all checks)", c.Text, f.Name)
 		}
 	}
-	if f.Kind == model.FailoverUnplanned {
+	if !r.Points.none() && !f.Testing() {
+		if err := e.RoomToKeep(ctx); err != nil { // the newer data is kept in new machines
+			return f, err
+		}
+	}
+	if r.ByHand {
+		f.Accepted = r.Accept
+	} else if f.Kind == model.FailoverUnplanned {
 		if f.Accepted, err = accepted(f, r.Accept); err != nil {
 			return f, err
 		}
@@ -77,7 +99,7 @@ func accepted(f model.Failover, text string) (string, error) {
 	var loss []string
 	risk := "the other cluster does not answer, and may still run the machines or start them again: both clusters then run them until they can reach each other, and only one cluster's data stays in use"
 	for _, c := range f.Checks {
-		if c.Code == "source" && c.Verdict == model.CheckWarns {
+		if c.Code == checkSource && c.Verdict == model.CheckWarns {
 			risk = c.Text
 		}
 		if c.Code == checkLoss {
@@ -111,7 +133,7 @@ func (e *Executor) Approve(ctx context.Context, by model.Actor, f model.Failover
 	if err != nil {
 		return f, err
 	}
-	for _, c := range e.checkSource(ctx, view, f) {
+	for _, c := range e.checkOther(ctx, view, f) {
 		if c.Verdict == model.CheckBlocks {
 			return f, model.Errorf(model.Conflict, "%s", c.Text)
 		}
@@ -125,9 +147,36 @@ func (e *Executor) Commit(ctx context.Context, by model.Actor, f model.Failover)
 	case model.FailoverProtecting, model.FailoverDone:
 		return f, nil
 	case model.FailoverStarting, model.FailoverTrial:
-		return e.operate(ctx, by, f, model.FailoverProtecting)
+		return e.commit(ctx, by, f)
+	case model.FailoverReturning:
+		return f, model.Errorf(model.Conflict, "the machines of %s are about to return to the other cluster; to keep them here, first run: drystone dr cancel %s", f.Name, f.Name)
 	}
 	return f, model.Errorf(model.Conflict, "the failover of %s is %s; it can be committed only at the target, after the source has given the machines away", f.Name, f.State)
+}
+
+// commit commits a failover as soon as all its machines have started.
+func (e *Executor) commit(ctx context.Context, by model.Actor, f model.Failover) (model.Failover, error) {
+	view := e.Meta.Local()
+	if reclaimed(view, f, 1) {
+		return f, model.Errorf(model.Conflict, "the other cluster has taken machines of %s back; to let them continue there, and to keep the data from here in machines that are off, run: drystone dr undo %s", f.Name, f.Name)
+	}
+	if f.State != model.FailoverStarting || allStarted(view, f) {
+		return e.operate(ctx, by, f, model.FailoverProtecting)
+	}
+	if view.Level() < command.Since["failover.turn.commit"].Level {
+		return f, model.Errorf(model.Conflict, "machines of %s are still starting; commit the failover when drystone dr show %s says that they run", f.Name, f.Name)
+	}
+	return command.Apply(ctx, e.Meta, by, command.FailoverTurn{
+		Failover: f.ID, From: f.State, To: f.State, Commit: true, Decided: ranTwice(view, f), Problem: f.Problem,
+	})
+}
+
+// allStarted reports whether each machine that was on at the source is on here.
+func allStarted(view *state.View, f model.Failover) bool {
+	return !slices.ContainsFunc(f.Machines, func(m model.FailoverMachine) bool {
+		vm, err := view.VM(m.VM)
+		return err == nil && m.On && !m.Off && vm.Power != model.PowerOn
+	})
 }
 
 // Undo gives the machines back to the source. The source continues with the data that it had when it gave
@@ -140,6 +189,8 @@ func (e *Executor) Undo(ctx context.Context, by model.Actor, f model.Failover) (
 	case model.FailoverTaking:
 		to = model.FailoverUndone
 	case model.FailoverStarting, model.FailoverTrial:
+	case model.FailoverGiven:
+		return f, givenAway(f)
 	case model.FailoverProtecting, model.FailoverDone:
 		return f, model.Errorf(model.Conflict, "the failover of %s is committed; to move the machines back without losing data, run at the other cluster: drystone dr failback %s", f.Name, f.Name)
 	default:
@@ -148,13 +199,26 @@ func (e *Executor) Undo(ctx context.Context, by model.Actor, f model.Failover) (
 	if err := e.untouched(ctx, &job{Failover: f}); err != nil {
 		return f, err
 	}
+	if to == model.FailoverReturning { // before a guest is shut down
+		if err := e.RoomToKeep(ctx); err != nil {
+			return f, err
+		}
+	}
 	return e.operate(ctx, by, f, to)
 }
 
 // Cancel cancels a failover before the source has given the machines away. If the source answers, it must agree. If it
 // does not answer, this cluster no longer accepts the machines, and the source starts them again when it learns this.
+//
+// If the machines are about to return to the source after an undo, or to change to other snapshots, Cancel keeps them here
+// as they are. An unplanned failover can also be cancelled as long as the copies are not machines yet.
 func (e *Executor) Cancel(ctx context.Context, by model.Actor, f model.Failover) (model.Failover, error) {
-	if f.State != model.FailoverWaiting {
+	switch {
+	case f.State == model.FailoverReturning, f.State == model.FailoverSwitching:
+		return e.operate(ctx, by, f, model.FailoverStarting)
+	case f.State == model.FailoverTaking && f.Kind == model.FailoverUnplanned:
+		return e.operate(ctx, by, f, model.FailoverCalledOff)
+	case f.State != model.FailoverWaiting:
 		return e.callOff(ctx, by, f)
 	}
 	if f.NeedsApproval() { // the source does not know of the failover yet
@@ -183,7 +247,12 @@ func (e *Executor) callOff(ctx context.Context, by model.Actor, f model.Failover
 	case model.FailoverStopping, model.FailoverFinishing:
 		return e.operate(ctx, by, f, model.FailoverResuming)
 	}
-	return f, model.Errorf(model.Conflict, "the machines of %s were given away already; to get them back, run at the cluster that runs them: drystone dr undo %s", f.Name, f.ID)
+	return f, givenAway(f)
+}
+
+// givenAway refuses to decide at the source about machines that the target has.
+func givenAway(f model.Failover) error {
+	return model.Errorf(model.Conflict, "the machines of %s were given away already; to get them back, run at the cluster that runs them: drystone dr undo %s; to leave them there: drystone dr commit %s", f.Name, f.Name, f.Name)
 }
 
 func (e *Executor) operate(ctx context.Context, by model.Actor, f model.Failover, to model.FailoverState) (model.Failover, error) {

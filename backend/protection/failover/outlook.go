@@ -87,11 +87,11 @@ func (e *Executor) inspectSource(ctx context.Context, p model.Peer, f model.Fail
 	return out, nil
 }
 
-// checkSource asks the source about the machines, and sets On of those that are on in f.Machines.
-func (e *Executor) checkSource(ctx context.Context, view *state.View, f model.Failover) []model.Check {
+// checkOther asks the source about the machines, and sets On of those that are on in f.Machines.
+func (e *Executor) checkOther(ctx context.Context, view *state.View, f model.Failover) []model.Check {
 	p, err := view.Peer(f.From)
 	if err != nil {
-		return []model.Check{blocks("source", "", "the cluster that runs %s is not paired with this one", f.Name)}
+		return []model.Check{blocks(checkSource, "", "the cluster that runs %s is not paired with this one", f.Name)}
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
@@ -102,15 +102,15 @@ func (e *Executor) checkSource(ctx context.Context, view *state.View, f model.Fa
 		return []model.Check{checkSilence(p, f, there, err)}
 	}
 	if err != nil {
-		return []model.Check{blocks("source", "", "the cluster %s does not answer, but a planned failover needs it", p.Name)}
+		return []model.Check{blocks(checkSource, "", "the cluster %s does not answer, but a planned failover needs it", p.Name)}
 	}
 	for i, m := range there.Machines {
 		if !m.Here {
-			return []model.Check{blocks("source", f.Machines[i].Name, "the cluster %s does not have the machine %s", p.Name, f.Machines[i].Name)}
+			return []model.Check{blocks(checkSource, f.Machines[i].Name, "the cluster %s does not have the machine %s", p.Name, f.Machines[i].Name)}
 		}
 		f.Machines[i].On = m.On
 	}
-	list := []model.Check{fine("source", took.Round(time.Millisecond).String(), "the cluster %s answers and has the machines", p.Name)}
+	list := []model.Check{fine(checkSource, took.Round(time.Millisecond).String(), "the cluster %s answers and has the machines", p.Name)}
 	if there.Now.IsZero() {
 		return list
 	}
@@ -122,16 +122,16 @@ func (e *Executor) checkSource(ctx context.Context, view *state.View, f model.Fa
 func checkSilence(p model.Peer, f model.Failover, there outlook, err error) model.Check {
 	switch {
 	case model.CodeOf(err) == model.Unavailable:
-		return fine("source", "", "the cluster %s does not answer", p.Name)
+		return fine(checkSource, "", "the cluster %s does not answer", p.Name)
 	case err != nil:
-		return warns("source", "", "the cluster %s answers, but does not report whether it has the machines: %s", p.Name, sentence(err))
+		return warns(checkSource, "", "the cluster %s answers, but does not report whether it has the machines: %s", p.Name, sentence(err))
 	}
 	for _, m := range there.Machines {
 		if m.Here {
-			return blocks("source", "", "the cluster %s answers, so a planned failover is possible, which loses no data: drystone dr planned %s", p.Name, f.Name)
+			return blocks(checkSource, "", "the cluster %s answers, so a planned failover is possible, which loses no data: drystone dr planned %s", p.Name, f.Name)
 		}
 	}
-	return warns("source", "", "the cluster %s answers, but does not have %s any more: only the copies here are left", p.Name, f.Name)
+	return warns(checkSource, "", "the cluster %s answers, but does not have %s any more: only the copies here are left", p.Name, f.Name)
 }
 
 func warns(code, value, format string, args ...any) model.Check {

@@ -99,6 +99,9 @@ func (e *Executor) SwitchTo(ctx context.Context, by model.Actor, f model.Failove
 	if p.none() {
 		return f, model.Errorf(model.Invalid, "the request names no snapshot from which the machines should start")
 	}
+	if err := e.RoomToKeep(ctx); err != nil { // before a guest is shut down
+		return f, err
+	}
 	view, err := e.Meta.View(ctx)
 	if err != nil {
 		return f, err
@@ -129,7 +132,7 @@ func (e *Executor) change(ctx context.Context, j *job) error {
 		if err != nil {
 			return err
 		}
-		name := nameAside(vm.Name, *m, j.ID)
+		name := nameAside(vm.Name, j.Failover)
 		if _, err := j.view.FindVM(name); err != nil {
 			if err := e.Keep(ctx, vm, name); err != nil {
 				return err
@@ -143,7 +146,7 @@ func (e *Executor) change(ctx context.Context, j *job) error {
 // keepNewer makes a new machine from the newest snapshot of a copy, because the copy's own machine starts from an older
 // one.
 func (e *Executor) keepNewer(ctx context.Context, j *job, r model.Replica, m *model.FailoverMachine) error {
-	name := nameAside(r.Name, *m, j.ID)
+	name := nameAside(r.Name, j.Failover)
 	if _, err := j.view.FindVM(name); err != nil {
 		newest, err := pointOf(j.view, r, 0)
 		if err != nil {
@@ -157,7 +160,15 @@ func (e *Executor) keepNewer(ctx context.Context, j *job, r model.Replica, m *mo
 	return nil
 }
 
-// nameAside returns the name of the next machine that keeps newer data after an older snapshot was chosen.
-func nameAside(vm string, m model.FailoverMachine, id model.FailoverID) string {
-	return nameAfter(vm, fmt.Sprintf("aside%d", len(m.Aside)+1), id)
+// nameAside returns the name of the machine that keeps newer data after an older snapshot was chosen. Each later choice has
+// a number of its own, because one that was called off may have left a machine with data that is out of date now.
+func nameAside(vm string, f model.Failover) string {
+	what, n := "aside", 0
+	for _, s := range f.Steps {
+		if s.State == model.FailoverSwitching {
+			n++
+			what = fmt.Sprintf("aside%d", n)
+		}
+	}
+	return nameAfter(vm, what, f.ID)
 }

@@ -2,6 +2,7 @@ package failover
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 
@@ -73,26 +74,34 @@ func notTwice(f model.Failover) error {
 
 // resolveFor makes the decision at the target, for a user at the source.
 func (e *Executor) resolveFor(ctx context.Context, p model.Peer, req *http.Request) (any, error) {
-	var c choice
-	if err := replica.Decode(req, &c); err != nil {
-		return nil, err
-	}
-	f, err := e.half(ctx, p, req.PathValue("id"))
+	f, keep, err := e.choiceOf(ctx, p, req)
 	if err != nil {
 		return nil, err
 	}
+	return e.resolve(ctx, model.Actor{User: "cluster " + p.Name}, f, keep)
+}
+
+// choiceOf reads a choice that the source has sent, and returns the cluster whose data stays in use.
+func (e *Executor) choiceOf(ctx context.Context, p model.Peer, req *http.Request) (f model.Failover, keep model.ClusterID, err error) {
+	var c choice
+	if err := replica.Decode(req, &c); err != nil {
+		return f, 0, err
+	}
+	if f, err = e.half(ctx, p, req.PathValue("id")); err != nil {
+		return f, 0, err
+	}
 	if f.From != p.ID || c.Keep != f.From && c.Keep != f.To {
-		return nil, model.Errorf(model.Invalid, "the request must come from the source, and name one of the two clusters")
+		return f, 0, model.Errorf(model.Invalid, "the request must come from the source, and name one of the two clusters")
 	}
 	for _, id := range c.Ran { // the target may not know yet that both clusters ran these machines
 		if !f.Has(id) {
 			continue
 		}
 		if _, err := e.Meta.Apply(ctx, model.System, command.VMRanAt{VM: id, Peer: p.ID}); err != nil {
-			return nil, err
+			return f, 0, err
 		}
 	}
-	return e.resolve(ctx, model.Actor{User: "cluster " + p.Name}, f, c.Keep)
+	return f, c.Keep, nil
 }
 
 // resolve carries out a decision at the target.
@@ -110,9 +119,9 @@ func (e *Executor) resolve(ctx context.Context, by model.Actor, f model.Failover
 		return f, notTwice(f)
 	}
 	if keep == f.To {
-		return e.operate(ctx, by, f, model.FailoverProtecting)
+		return e.commit(ctx, by, f)
 	}
-	if err := e.untouched(ctx, &job{Failover: f}); err != nil {
+	if err := errors.Join(e.RoomToKeep(ctx), e.untouched(ctx, &job{Failover: f})); err != nil {
 		return f, err
 	}
 	return e.operate(ctx, by, f, model.FailoverReturning)
@@ -121,7 +130,7 @@ func (e *Executor) resolve(ctx context.Context, by model.Actor, f model.Failover
 // tell asks the source to begin its half when it is back, so that its users can see the failover.
 func (e *Executor) tell(ctx context.Context, j *job) error {
 	if j.Kind == model.FailoverUnplanned && len(j.Other) == 0 {
-		_, _ = e.ask(ctx, j, true) // an error only means that the source is not ready yet
+		_, _ = e.askSource(ctx, j) // an error only means that the source is not ready yet
 	}
 	return nil
 }

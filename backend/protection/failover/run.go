@@ -27,7 +27,7 @@ const (
 	silence = 10 * time.Minute
 )
 
-// Config has the dependencies of an Executor. Every field must be set.
+// Config has the dependencies of an Executor. Every field without a default must be set.
 type Config struct {
 	Meta *meta.Record
 	Dial replica.Dialer
@@ -53,6 +53,8 @@ type Config struct {
 	// Hosts returns the free capacity of the nodes. Room returns why no new data may be written, or nil.
 	Hosts func(context.Context) []placement.Host
 	Room  func(context.Context) error
+	// RoomToKeep returns why no machine may be made that keeps present data, or nil. If it is not set, Room decides.
+	RoomToKeep func(context.Context) error
 }
 
 // An Executor carries out this cluster's halves of failovers while this node leads.
@@ -66,6 +68,9 @@ type Executor struct {
 }
 
 func New(c Config) *Executor {
+	if c.RoomToKeep == nil {
+		c.RoomToKeep = c.Room
+	}
 	return &Executor{Config: c, busy: map[model.FailoverID]bool{}, silent: map[model.FailoverID]time.Time{}, pressed: map[model.VMID]time.Time{}}
 }
 
@@ -179,7 +184,7 @@ func (e *Executor) recordFindings(ctx context.Context, was model.Failover, j *jo
 	for i, m := range j.Machines {
 		news = found(&c.Machines[i], was.Machines[i], m) || news
 	}
-	if len(j.other) != 0 && len(j.other) != len(now.Other) {
+	if there := (model.Failover{Steps: j.other}); len(j.other) != 0 && !there.Began().Equal(model.Failover{Steps: now.Other}.Began()) {
 		c.Other, news = j.other, true
 	}
 	if !news {
@@ -211,7 +216,7 @@ func found(to *model.FailoverMachine, was, is model.FailoverMachine) (news bool)
 // proposeState proposes the step of a half to another state.
 func (e *Executor) proposeState(ctx context.Context, j *job, to model.FailoverState, machines ...model.FailoverMachine) error {
 	_, err := e.Meta.Apply(ctx, model.System, command.FailoverTurn{
-		Failover: j.ID, From: j.State, To: to, Machines: machines, Other: j.other, Decided: j.Decided,
+		Failover: j.ID, From: j.State, To: to, Step: len(j.Steps), Machines: machines, Other: j.other, Decided: j.Decided,
 	})
 	if err == nil {
 		e.logState(j.Failover, to)

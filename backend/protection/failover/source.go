@@ -2,6 +2,7 @@ package failover
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"drystone.example/drystone/backend/agent/local"
@@ -149,7 +150,7 @@ func (e *Executor) shutAll(ctx context.Context, j *job) bool {
 		m := &j.Machines[i]
 		vm, err := j.view.VM(m.VM)
 		m.Problem = ""
-		if err == nil && mustBeOff(j, *m) && (vm.Power == model.PowerOn || vm.Runs()) {
+		if err == nil && mustBeOff(j, *m) && !vm.Split.Rests() && (vm.Power == model.PowerOn || vm.Runs()) {
 			stage = max(stage, m.Stage)
 		}
 	}
@@ -260,27 +261,55 @@ func (e *Executor) given(ctx context.Context, j *job) error {
 	case model.FailoverUndone:
 		return e.proposeState(ctx, j, model.FailoverUndone, other.Machines...)
 	case model.FailoverCalledOff:
-		return model.Errorf(model.Conflict, "the other cluster has cancelled the failover and does not start the machines; to start them here again, run for each: drystone replica reclaim VM")
+		return e.recover(ctx, j)
 	}
 	return nil
 }
 
-// resume waits until all guests that were on before the failover run again. A guest that was asked to shut
-// down may still do so for resumeTime.
+// recover makes this cluster the owner of the machines again. The target has cancelled the failover before it learned
+// that they were given away, so they are off in both clusters.
+func (e *Executor) recover(ctx context.Context, j *job) error {
+	p, err := e.peerOf(j.Failover)
+	if err != nil {
+		return err
+	}
+	there, err := e.inspectSource(ctx, p, j.Failover)
+	if err != nil {
+		return err
+	}
+	back := slices.Clone(j.Machines)
+	for i := range back {
+		vm, err := j.view.VM(back[i].VM)
+		if err != nil {
+			return err
+		}
+		if there.Machines[i].Here {
+			return model.Errorf(model.Conflict, "the other cluster has cancelled the failover, but has taken the machine %s over by hand; delete it there, or stop it there and run here: drystone replica reclaim %s", vm.Name, vm.Name)
+		}
+		back[i].Term = vm.Term + 1 // as if the target had returned the machine
+	}
+	return e.proposeState(ctx, j, model.FailoverUndone, back...)
+}
+
+// resume waits until each guest that was on before the failover has started again, or has failed to start for
+// startPatience. A guest that was asked to shut down may still do so for resumeTime.
 func (e *Executor) resume(ctx context.Context, j *job) error {
 	ready := true
 	for i := range j.Machines {
 		m := &j.Machines[i]
 		vm, err := j.view.VM(m.VM)
-		if err != nil || !m.On || vm.TakenBy != 0 {
+		if err != nil || !m.On || vm.TakenBy != 0 || !m.Started.IsZero() {
+			continue // it has started once; since then, users may switch it off
+		}
+		if vm.Status.State == model.VMRunning && (vm.Asked.Ask != model.AskShutdown || time.Since(vm.Asked.At) > resumeTime) {
+			m.Started, m.Problem = time.Now().UTC().Truncate(time.Second), ""
 			continue
 		}
 		if err = failure(vm); vm.Power == model.PowerOff && !vm.Runs() {
 			err = e.Start(ctx, vm)
 		}
 		m.Problem = sentence(err)
-		ready = ready && vm.Status.State == model.VMRunning &&
-			(vm.Asked.Ask != model.AskShutdown || time.Since(vm.Asked.At) > resumeTime)
+		ready = ready && m.Problem != "" && time.Since(j.Began()) > startPatience
 	}
 	if !ready {
 		return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"drystone.example/drystone/backend/cluster/meta/command"
@@ -80,8 +81,14 @@ func sameSchedule(view *state.View, other model.Schedule) model.ScheduleID {
 func (e *Executor) schedule(ctx context.Context, r model.Replica) (model.ScheduleID, error) {
 	s := model.Schedule{ID: model.NewID[model.ScheduleID](), Name: fmt.Sprintf("from-%s", r.Peer), Zone: r.Zone, Rules: r.Rules}
 	view := e.Meta.Local()
-	if id := sameSchedule(view, s); id != 0 || len(r.Rules) == 0 {
+	if id := sameSchedule(view, s); id != 0 {
 		return id, nil
+	}
+	if len(r.Rules) == 0 { // the copy comes from a release that did not keep them
+		if all := view.Schedules(); len(all) > 0 {
+			return all[0].ID, nil
+		}
+		s.Zone, s.Rules = "UTC", []model.ScheduleRule{{When: "FREQ=HOURLY", Keep: 24}}
 	}
 	for n := 2; ; n++ {
 		if _, err := view.FindSchedule(s.Name); err != nil {
@@ -141,7 +148,7 @@ func (e *Executor) startOne(ctx context.Context, j *job, m *model.FailoverMachin
 		return false, since
 	}
 	due := began.Add(time.Duration(m.Delay) * time.Second)
-	if !m.On || m.Skipped {
+	if !m.On || m.Skipped || m.Off {
 		m.Problem = ""
 		return true, vm.Status.Since
 	}
@@ -188,7 +195,13 @@ func reverting(view *state.View, vm model.VM) bool {
 
 // protect waits until the source has copies of all machines, each with a snapshot made in this cluster.
 func (e *Executor) protect(ctx context.Context, j *job) error {
-	other, err := e.ask(ctx, j, j.Kind == model.FailoverUnplanned)
+	other, err := e.askSource(ctx, j)
+	if model.CodeOf(err) == model.Unavailable {
+		if !copiedTo(j.view, j.Failover, j.From) { // users have given the source up
+			return e.proposeState(ctx, j, model.FailoverDone)
+		}
+		return model.Errorf(model.Unavailable, "%w; if that cluster is lost for good, run for each machine: drystone vm protect VM --no-peer, or --to with another cluster", err)
+	}
 	if err != nil {
 		return err
 	}
@@ -204,8 +217,8 @@ func (e *Executor) protect(ctx context.Context, j *job) error {
 	ready := true
 	for i := range j.Machines {
 		m := &j.Machines[i]
-		if len(other.Machines) == len(j.Machines) {
-			m.Kept = other.Machines[i].Kept
+		if at := slices.IndexFunc(other.Machines, func(o model.FailoverMachine) bool { return o.VM == m.VM }); at >= 0 {
+			m.Kept = other.Machines[at].Kept
 		}
 		p, err := j.view.Protection(m.VM)
 		if err != nil || p.Peer != j.From || p.Sent != m.Snapshot {
@@ -225,6 +238,14 @@ func (e *Executor) protect(ctx context.Context, j *job) error {
 		return nil
 	}
 	return e.proposeState(ctx, j, model.FailoverDone)
+}
+
+// copiedTo reports whether a machine of a failover is still copied to a peer.
+func copiedTo(view *state.View, f model.Failover, peer model.ClusterID) bool {
+	return slices.ContainsFunc(f.Machines, func(m model.FailoverMachine) bool {
+		p, err := view.Protection(m.VM)
+		return err == nil && p.Peer == peer
+	})
 }
 
 // giveBack shuts the guests down, keeps the data written here, and gives the machines back to the source.
@@ -254,7 +275,7 @@ func (e *Executor) keepRest(ctx context.Context, j *job, what string, then model
 		if vm.Runs() || err != nil {
 			return err // the machine was switched off a moment ago
 		}
-		name := nameAfter(vm.Name, what, j.ID)
+		name := nameAfter(vm.Name, what+again(j.Failover), j.ID)
 		if _, err := j.view.FindVM(name); err != nil {
 			if err := e.Keep(ctx, vm, name); err != nil {
 				return err
@@ -265,16 +286,45 @@ func (e *Executor) keepRest(ctx context.Context, j *job, what string, then model
 	return e.proposeState(ctx, j, then, j.Machines...)
 }
 
-// untouched checks that the source's machines are unchanged since it gave them away.
+// untouched checks that the source can continue with its machines, which are unchanged since it gave them away. If the
+// source has taken all of them back by force already, this cluster can give them up too.
 func (e *Executor) untouched(ctx context.Context, j *job) error {
-	other, err := e.ask(ctx, j, j.Kind == model.FailoverUnplanned)
+	other, err := e.askSource(ctx, j)
 	if err != nil {
 		return err
 	}
-	if other.State != model.FailoverGiven {
-		return model.Errorf(model.Conflict, "the other cluster has changed the machines since it gave them away")
+	if len(other.Machines) < len(j.Machines) {
+		return model.Errorf(model.Conflict, "the other cluster does not have all machines of %s any more; to keep them here, run: drystone dr commit %s", j.Name, j.Name)
+	}
+	if other.State != model.FailoverGiven && !reclaimed(e.Meta.Local(), j.Failover, len(j.Machines)) {
+		return model.Errorf(model.Conflict, "the other cluster has changed the machines since it gave them away; to keep them here, run: drystone dr commit %s", j.Name)
 	}
 	return nil
+}
+
+// reclaimed reports whether the source has taken at least n machines back by force.
+func reclaimed(view *state.View, f model.Failover, n int) bool {
+	for _, m := range f.Machines {
+		if vm, err := view.VM(m.VM); err == nil && vm.TakenBy == f.From {
+			n--
+		}
+	}
+	return n <= 0
+}
+
+// again returns a number for the names of machines that keep data, if the machines were about to return before. What was
+// kept then is out of date. The first time has no number.
+func again(f model.Failover) string {
+	n := 0
+	for _, s := range f.Steps {
+		if s.State == model.FailoverReturning {
+			n++
+		}
+	}
+	if n < 2 {
+		return ""
+	}
+	return strconv.Itoa(n)
 }
 
 // nameAfter names a machine that a failover makes from another machine.

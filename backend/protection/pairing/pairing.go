@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"drystone.example/drystone/backend/api/schema"
 	"drystone.example/drystone/backend/client"
@@ -128,7 +130,15 @@ func (c *Pairing) card(view *state.View) (replica.Card, error) {
 
 // Met updates the record with the identity of a peer, and returns the identity of this cluster. Machines
 // that the peer has taken over are switched off here, and paused if they ran.
+//
+// Invariant: a single node of the peer can neither replace its authority nor remove its other nodes. A node that was removed
+// there could otherwise lock the others out.
 func (c *Pairing) Met(ctx context.Context, now replica.Card) (replica.Card, error) {
+	return c.met(ctx, now, false)
+}
+
+// met is Met. complete says that a second node has confirmed which nodes the peer has.
+func (c *Pairing) met(ctx context.Context, now replica.Card, complete bool) (replica.Card, error) {
 	view := c.Record.Local()
 	was, err := view.Peer(now.ID)
 	if err != nil {
@@ -136,7 +146,7 @@ func (c *Pairing) Met(ctx context.Context, now replica.Card) (replica.Card, erro
 	}
 	for _, taken := range now.Taken {
 		vm, err := view.VM(taken.VM)
-		if err != nil || vm.Term >= taken.Term || vm.TakenBy != 0 {
+		if err != nil || vm.TakenBy != 0 || !view.GivesWay(vm, now.ID, taken.Term) {
 			continue
 		}
 		if err := c.taken(ctx, now.ID, taken, true); err != nil {
@@ -145,6 +155,12 @@ func (c *Pairing) Met(ctx context.Context, now replica.Card) (replica.Card, erro
 	}
 	if err := c.ranAt(ctx, view, now); err != nil {
 		return replica.Card{}, err
+	}
+	if now.Roots != was.Roots && (now.By == nil || !pki.Follows(*now.By, was.Roots, now.Roots)) {
+		now.Roots = was.Roots
+	}
+	if !complete {
+		now.Nodes = withFormer(now.Nodes, was.Nodes)
 	}
 	if now.Roots != was.Roots || now.CPU != was.CPU || !slices.Equal(now.Nodes, was.Nodes) {
 		now.Name = was.Name // the name that users of this cluster know
@@ -185,8 +201,72 @@ func (c *Pairing) Meet(ctx context.Context, p model.Peer) error {
 	if now.ID != p.ID {
 		return model.Errorf(model.Denied, "another cluster answers at the addresses of the cluster %s", p.Name)
 	}
-	_, err = c.Met(ctx, now)
+	_, err = c.met(ctx, now, c.isComplete(ctx, p, now, card))
 	return err
+}
+
+// withFormer returns the nodes that a peer has according to one of its nodes, together with those known before.
+func withFormer(now, was []model.PeerNode) []model.PeerNode {
+	if hasAll(now, was) {
+		return now
+	}
+	all := slices.Clone(was)
+	for _, n := range now {
+		i := slices.IndexFunc(all, func(o model.PeerNode) bool { return o.ID == n.ID })
+		switch {
+		case i >= 0:
+			all[i] = n
+		case len(all) < model.MaxPeerNodes:
+			all = append(all, n)
+		}
+	}
+	return all
+}
+
+// hasAll reports whether a list has all nodes of another one.
+func hasAll(list, others []model.PeerNode) bool {
+	return !slices.ContainsFunc(others, func(o model.PeerNode) bool {
+		return !slices.ContainsFunc(list, func(n model.PeerNode) bool { return n.ID == o.ID })
+	})
+}
+
+// confirmTime bounds the search for a second node, because machines that run in both clusters wait for the next meeting.
+const confirmTime = 3 * time.Second
+
+// isComplete reports whether the card of a peer names all its nodes. If nodes are missing that this cluster knows, another
+// known node has to send the same list. A peer that had two nodes has no other one.
+func (c *Pairing) isComplete(ctx context.Context, p model.Peer, now, self replica.Card) bool {
+	if hasAll(now.Nodes, p.Nodes) || len(p.Nodes) == 2 {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, confirmTime)
+	defer cancel()
+	first, err := nodeOf(now)
+	if err != nil {
+		return false
+	}
+	return slices.ContainsFunc(now.Nodes, func(n model.PeerNode) bool {
+		if n.ID == first || !p.HasNode(n.ID) {
+			return false
+		}
+		one := p
+		one.Nodes = []model.PeerNode{n}
+		there, err := replica.Meet(ctx, c.Dial, one, self)
+		if err != nil {
+			return false
+		}
+		second, err := nodeOf(there)
+		return err == nil && second == n.ID && hasAll(there.Nodes, now.Nodes) && hasAll(now.Nodes, there.Nodes)
+	})
+}
+
+// nodeOf returns the node that sent a card, by its certificate.
+func nodeOf(card replica.Card) (model.NodeID, error) {
+	if card.By == nil {
+		return 0, model.Errorf(model.Denied, "the card came from no node")
+	}
+	who, err := pki.PeerIdentity(*card.By)
+	return who.Node, err
 }
 
 // TakenOver asks whether another cluster has taken a machine over, and records that.
@@ -204,30 +284,70 @@ func (c *Pairing) taken(ctx context.Context, by model.ClusterID, t model.Taken, 
 }
 
 // AddPeer pairs this cluster with the one that has issued the token. The token proves this cluster to the
-// other one. Before that, the other cluster has to prove its own identity.
-func (c *Pairing) AddPeer(ctx context.Context, by model.Actor, spec schema.PeerSpec) (model.Peer, error) {
+// other one. Before that, the other cluster has to prove its own identity. AddPeer also returns the addresses of the other
+// cluster's nodes that do not answer this node.
+func (c *Pairing) AddPeer(ctx context.Context, by model.Actor, spec schema.PeerSpec) (p model.Peer, silent []string, err error) {
 	token, err := pki.ParseToken(spec.Token)
 	if err != nil {
-		return model.Peer{}, err
+		return p, nil, err
 	}
 	view, err := c.Record.View(ctx)
 	if err != nil {
-		return model.Peer{}, err
+		return p, nil, err
 	}
 	if err := command.Supported(command.KindPeerSet, view.Level()); err != nil {
-		return model.Peer{}, err
+		return p, nil, err
 	}
 	card, err := c.card(view)
 	if err != nil {
-		return model.Peer{}, err
+		return p, nil, err
 	}
 	there := client.WithTLS(config.WithPort(spec.Address, config.APIPort), pki.JoinerTLS(token.Fingerprint), model.Secret{})
 	defer there.Close()
 	other, err := there.Pair(ctx, schema.PairRequest{TokenID: token.ID, Secret: token.Secret.Reveal(), Cluster: schema.IdentityOf(card.Peer)})
 	if err != nil {
-		return model.Peer{}, err
+		return p, nil, err
 	}
-	return command.Apply(ctx, c.Record, by, command.PeerSet{Peer: other.Peer()})
+	if p, err = command.Apply(ctx, c.Record, by, command.PeerSet{Peer: other.Peer()}); err != nil {
+		return p, nil, err
+	}
+	return p, c.silent(ctx, p), nil
+}
+
+// silentTime is how long the nodes of a new peer may take to answer. They may hear of the pairing a moment later.
+const silentTime = 5 * time.Second
+
+// silent returns the addresses of a peer's nodes that do not answer. If a cluster is behind an address translation, its nodes
+// name addresses that work only there.
+func (c *Pairing) silent(ctx context.Context, p model.Peer) (list []string) {
+	ctx, cancel := context.WithTimeout(ctx, silentTime)
+	defer cancel()
+	answers := func(n model.PeerNode) bool {
+		one := p
+		one.Nodes = []model.PeerNode{n}
+		for {
+			if _, err := replica.Ask(ctx, c.Dial, one, 1); model.CodeOf(err) != model.Unavailable {
+				return true
+			}
+			select {
+			case <-time.After(silentTime / 10):
+			case <-ctx.Done():
+				return false
+			}
+		}
+	}
+	heard := make([]bool, len(p.Nodes))
+	var all sync.WaitGroup
+	for i, n := range p.Nodes {
+		all.Go(func() { heard[i] = answers(n) })
+	}
+	all.Wait()
+	for i, n := range p.Nodes {
+		if !heard[i] {
+			list = append(list, n.Address)
+		}
+	}
+	return list
 }
 
 // Pair redeems a token that another cluster has sent.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -31,19 +32,54 @@ const (
 // A Dialer holds the connections to other clusters. All requests of this node share them.
 type Dialer interface {
 	client(model.Peer) *http.Client
+	// nodes returns the nodes of a peer in the order in which they are asked. The one that answered last is the first.
+	nodes(p model.Peer, first uint64) []model.PeerNode
+	answered(model.ClusterID, model.NodeID)
 }
 
 // NewDialer makes a Dialer. prove returns the TLS configuration that authenticates this node and the peer to
 // each other.
 func NewDialer(prove func(model.Peer) *tls.Config) Dialer {
-	return &dialer{prove: prove, all: map[model.ClusterID]connected{}}
+	return &dialer{prove: prove, all: map[model.ClusterID]connected{}, last: map[model.ClusterID]model.NodeID{}}
 }
+
+// NewDialerOver makes a Dialer that sends all requests over a given transport. Tests use it instead of a network.
+func NewDialerOver(to http.RoundTripper) Dialer { return &over{http.Client{Transport: to}} }
+
+type over struct{ http http.Client }
+
+func (o *over) client(model.Peer) *http.Client                  { return &o.http }
+func (*over) nodes(p model.Peer, first uint64) []model.PeerNode { return order(p, first) }
+func (*over) answered(model.ClusterID, model.NodeID)            {}
 
 type dialer struct {
 	prove func(model.Peer) *tls.Config
 
-	mu  sync.Mutex // guards all; no code blocks while it holds mu
-	all map[model.ClusterID]connected
+	mu   sync.Mutex // guards the fields below; no code blocks while it holds mu
+	all  map[model.ClusterID]connected
+	last map[model.ClusterID]model.NodeID // the node of each peer that answered last
+}
+
+func (d *dialer) answered(p model.ClusterID, node model.NodeID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.last[p] = node
+}
+
+func (d *dialer) nodes(p model.Peer, first uint64) []model.PeerNode {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	all := order(p, first)
+	slices.SortStableFunc(all, func(a, b model.PeerNode) int {
+		switch d.last[p.ID] {
+		case a.ID:
+			return -1
+		case b.ID:
+			return 1
+		}
+		return 0
+	})
+	return all
 }
 
 // A connected is the client for a peer, with the root certificates that verified the peer.

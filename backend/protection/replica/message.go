@@ -2,6 +2,7 @@ package replica
 
 import (
 	"crypto/sha256"
+	"crypto/tls"
 	"encoding/binary"
 	"math/bits"
 	"time"
@@ -49,6 +50,9 @@ type Card struct {
 	// Groups are the protection groups of this cluster whose machines are copied to the other one. Absent:
 	// this cluster's release has no such groups.
 	Groups *[]model.Group `json:"groups,omitempty"`
+
+	// By is the verified connection from which the card came.
+	By *tls.ConnectionState `json:"-"`
 }
 
 // A Presence is a cluster's report about a machine.
@@ -56,6 +60,8 @@ type Presence struct {
 	Here bool   `json:"here"` // the cluster has the machine
 	On   bool   `json:"on"`   // the machine is on or may still run
 	Term uint64 `json:"term"`
+	// Failover is the name of the failover that has brought the machine here, as long as it is under way.
+	Failover string `json:"failover,omitempty"`
 	// Copies are the snapshots of the machine that the cluster has received from the asking one, oldest
 	// first.
 	Copies []Copied `json:"copies,omitempty"`

@@ -50,6 +50,7 @@ func (r *Receiver) Handler(paired Paired, meet func(context.Context, Card) (Card
 		if m.ID != p.ID {
 			return nil, model.Errorf(model.Denied, "the message names another cluster than the one that sent it")
 		}
+		m.By = req.TLS
 		return meet(ctx, m)
 	})
 	handle("GET "+Root+"{vm}/presence", func(ctx context.Context, p model.Peer, req *http.Request) (any, error) {
@@ -105,6 +106,9 @@ func (r *Receiver) presence(ctx context.Context, p model.Peer, vm string) (out P
 	}
 	if rec, err := view.VM(id); err == nil {
 		out = Presence{Here: true, On: rec.Power == model.PowerOn || rec.Runs(), Term: rec.Term}
+		if f, is := view.FailoverOf(id); is && f.From == p.ID {
+			out.Failover = f.Name
+		}
 	}
 	if copied, err := view.Replica(id); err == nil && copied.Peer == p.ID {
 		for _, m := range view.Moments(copied.Machine) {

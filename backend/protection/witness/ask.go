@@ -61,7 +61,7 @@ func Ask(ctx context.Context, w model.Witness, self model.ClusterID, machines []
 		if err := in.Decode(&p); err != nil || p.Code == "" {
 			return a, model.Errorf(model.Unavailable, "the witness answered %s", resp.Status)
 		}
-		return a, &model.Error{Code: p.Code, Text: p.Text}
+		return a, &model.Error{Code: p.Code, Text: model.Legible(p.Text)}
 	}
 	if err := in.Decode(&a); err != nil {
 		return a, model.Errorf(model.Unavailable, "the answer of the witness is incomplete: %w", err)

@@ -16,6 +16,8 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
+	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -28,8 +30,9 @@ const (
 	maxURL       = 2048
 	dialTime     = 10 * time.Second
 	headTime     = 30 * time.Second
-	idleTime     = time.Minute // longest pause between two parts of the data
-	maxHead      = 64 << 10    // bytes of an answer's header
+	idleTime     = time.Minute     // longest pause between two parts of the data
+	maxHead      = 64 << 10        // bytes of an answer's header
+	resumeTime   = 2 * time.Minute // how long an interrupted download tries to continue
 )
 
 // A Client downloads files. It is safe for concurrent use.
@@ -40,15 +43,19 @@ type Client struct {
 // New makes a Client that also refuses the addresses in the networks that inside returns. inside is called
 // for each connection.
 func New(inside func() []netip.Prefix) *Client {
-	return newClient(func(a netip.Addr) error {
-		if err := public(a); err != nil {
-			return err
-		}
-		if slices.ContainsFunc(inside(), func(p netip.Prefix) bool { return p.Contains(a) }) {
-			return refused(a)
-		}
-		return nil
-	})
+	return newClient(func(a netip.Addr) error { return outside(a, inside()) })
+}
+
+// outside refuses an address that is not public, or that is in one of some networks.
+func outside(a netip.Addr, inside []netip.Prefix) error {
+	a = Destination(a)
+	if err := public(a); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(inside, func(p netip.Prefix) bool { return p.Contains(a) }) {
+		return refused(a)
+	}
+	return nil
 }
 
 func newClient(allowed func(netip.Addr) error) *Client {
@@ -104,22 +111,34 @@ var special = []netip.Prefix{
 	netip.MustParsePrefix("fec0::/10"),
 }
 
-// translated has networks of IPv6 whose addresses contain an IPv4 address.
+// nat64 has the addresses by which a network with only IPv6 reaches IPv4 addresses (RFC 6052).
+var nat64 = netip.MustParsePrefix("64:ff9b::/96")
+
+// Destination returns the IPv4 address that an address of nat64 leads to. It returns other addresses as they are.
+func Destination(a netip.Addr) netip.Addr {
+	if !nat64.Contains(a) {
+		return a
+	}
+	all := a.As16()
+	return netip.AddrFrom4([4]byte(all[12:]))
+}
+
+// translated has other networks of IPv6 whose addresses contain an IPv4 address.
 var translated = []netip.Prefix{
-	netip.MustParsePrefix("64:ff9b::/96"),
 	netip.MustParsePrefix("64:ff9b:1::/48"),
 	netip.MustParsePrefix("2002::/16"),
 	netip.MustParsePrefix("2001::/32"),
 	netip.MustParsePrefix("::/96"),
 }
 
-// Translated reports whether an IPv6 address stands for an IPv4 address. Then that address has to be checked instead.
+// Translated reports whether an IPv6 address stands for an IPv4 address that Destination does not know.
 func Translated(a netip.Addr) bool {
 	return slices.ContainsFunc(translated, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
 // public refuses an address that is not one of the public network.
 func public(a netip.Addr) error {
+	a = Destination(a)
 	if !a.IsGlobalUnicast() || a.IsPrivate() || Translated(a) ||
 		slices.ContainsFunc(special, func(p netip.Prefix) bool { return p.Contains(a) }) {
 		return refused(a)
@@ -161,17 +180,10 @@ func (c *Client) Open(ctx context.Context, address string) (body io.ReadCloser, 
 	if err := valid(u); err != nil {
 		return nil, 0, err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
+	d := &download{client: c.http, ctx: ctx, url: u}
+	resp, err := d.get() //nolint:bodyclose,contextcheck // Close closes it; d has the context
 	if err != nil {
-		cancel()
-		return nil, 0, errAddress
-	}
-	req.Header.Set("User-Agent", "drystone")
-	resp, err := c.http.Do(req)
-	if err != nil {
-		cancel()
-		return nil, 0, failure(u, err)
+		return nil, 0, err
 	}
 	switch {
 	case resp.StatusCode != http.StatusOK:
@@ -180,10 +192,14 @@ func (c *Client) Open(ctx context.Context, address string) (body io.ReadCloser, 
 		err = model.Errorf(model.Invalid, "%s does not report the size of the file", u.Host)
 	}
 	if err != nil {
-		cancel()
-		return nil, 0, errors.Join(err, resp.Body.Close())
+		return nil, 0, errors.Join(err, d.Close())
 	}
-	return &patient{body: resp.Body, cancel: cancel, timer: time.AfterFunc(idleTime, cancel)}, model.Bytes(resp.ContentLength), nil
+	d.size = resp.ContentLength
+	// A weak ETag does not say that the bytes are the same.
+	if d.version = resp.Header.Get("Etag"); d.version == "" || strings.HasPrefix(d.version, "W/") {
+		d.version = resp.Header.Get("Last-Modified")
+	}
+	return d, model.Bytes(d.size), nil
 }
 
 // failure describes in a sentence why there was no answer. It shows only the host of the URL.
@@ -194,21 +210,82 @@ func failure(u *url.URL, err error) error {
 	return model.Errorf(model.Unavailable, "%s cannot be reached: %w", u.Host, model.WithoutAddress(err))
 }
 
-// patient ends a download that makes no progress.
-type patient struct {
-	body   io.ReadCloser
+// A download is the content of a file. After an interruption it continues at the same byte, if the server allows that and
+// still has the same file. An answer that makes no progress for idleTime counts as interrupted.
+type download struct {
+	client  *http.Client
+	ctx     context.Context
+	url     *url.URL
+	size    int64
+	at      int64  // bytes that were read
+	version string // ETag or time of the last change; empty: the server names none
+
+	part   io.ReadCloser // the present answer
 	cancel context.CancelFunc
-	timer  *time.Timer
+	idle   *time.Timer
 }
 
-func (p *patient) Read(b []byte) (int, error) {
-	n, err := p.body.Read(b)
-	p.timer.Reset(idleTime)
-	return n, err //nolint:wrapcheck // the body's error is passed on
+// get requests the file from the present byte on.
+func (d *download) get() (*http.Response, error) {
+	ctx, cancel := context.WithCancel(d.ctx)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, d.url.String(), nil)
+	if err != nil {
+		cancel()
+		return nil, errAddress
+	}
+	req.Header.Set("User-Agent", "drystone")
+	if d.at > 0 {
+		req.Header.Set("Range", "bytes="+strconv.FormatInt(d.at, 10)+"-")
+		req.Header.Set("If-Range", d.version)
+	}
+	resp, err := d.client.Do(req)
+	if err != nil {
+		cancel()
+		return nil, failure(d.url, err)
+	}
+	d.part, d.cancel, d.idle = resp.Body, cancel, time.AfterFunc(idleTime, cancel)
+	return resp, nil
 }
 
-func (p *patient) Close() error {
-	p.timer.Stop()
-	p.cancel()
-	return p.body.Close() //nolint:wrapcheck // the body's error is passed on
+func (d *download) Read(b []byte) (int, error) {
+	for {
+		n, err := d.part.Read(b)
+		d.at += int64(n)
+		if n > 0 || err == nil {
+			d.idle.Reset(idleTime)
+			return n, nil
+		}
+		if d.at >= d.size || d.version == "" || !d.resume() {
+			return 0, err //nolint:wrapcheck // the body's error is passed on
+		}
+	}
+}
+
+// resume continues an interrupted download. It reports false if the server cannot be reached for resumeTime, or does not
+// send the rest of the same file.
+func (d *download) resume() bool {
+	began := time.Now()
+	for pause := time.Duration(0); time.Since(began) < resumeTime; pause = 2*pause + time.Second {
+		select {
+		case <-time.After(pause):
+		case <-d.ctx.Done():
+			return false
+		}
+		_ = d.Close()        // the interrupted answer
+		resp, err := d.get() //nolint:bodyclose // Close does it
+		if err != nil {
+			continue
+		}
+		rest := fmt.Sprintf("bytes %d-%d/%d", d.at, d.size-1, d.size)
+		if resp.StatusCode < http.StatusInternalServerError {
+			return resp.StatusCode == http.StatusPartialContent && resp.Header.Get("Content-Range") == rest
+		}
+	}
+	return false
+}
+
+func (d *download) Close() error {
+	d.idle.Stop()
+	d.cancel()
+	return d.part.Close() //nolint:wrapcheck // the body's error is passed on
 }

@@ -20,13 +20,13 @@ func TestPublic(t *testing.T) {
 	for _, a := range []string{
 		"127.0.0.1", "10.1.2.3", "172.16.0.1", "192.168.1.1", "169.254.169.254", "100.64.0.1", "0.0.0.0", "224.0.0.1",
 		"255.255.255.255", "::1", "::", "fe80::1", "fd00::1", "fec0::1", "ff02::1", "::ffff:127.0.0.1", "::ffff:10.0.0.1",
-		"64:ff9b::7f00:1", "2002:7f00:1::", "::127.0.0.1", "240.0.0.1", "198.18.0.1",
+		"64:ff9b::7f00:1", "64:ff9b::10.0.0.1", "64:ff9b:1::1.1.1.1", "2002:7f00:1::", "::127.0.0.1", "240.0.0.1", "198.18.0.1",
 	} {
 		if err := public(netip.MustParseAddr(a).Unmap()); model.CodeOf(err) != model.Denied {
 			t.Errorf("%s: %v, want it denied", a, err)
 		}
 	}
-	for _, a := range []string{"1.1.1.1", "2606:4700:4700::1111", "151.101.2.132"} {
+	for _, a := range []string{"1.1.1.1", "2606:4700:4700::1111", "151.101.2.132", "64:ff9b::1.1.1.1"} {
 		if err := public(netip.MustParseAddr(a)); err != nil {
 			t.Errorf("%s: %v", a, err)
 		}
@@ -46,12 +46,20 @@ func TestInside(t *testing.T) {
 			t.Errorf("%s: %v, want it denied", host, err)
 		}
 	}
-	c := New(func() []netip.Prefix { return []netip.Prefix{netip.MustParsePrefix("1.1.1.0/24")} })
-	if _, _, err := c.Open(t.Context(), "http://1.1.1.1/x"); model.CodeOf(err) != model.Denied {
-		t.Errorf("a public address of the cluster: %v, want it denied", err)
-	}
 	if reached {
 		t.Error("a request arrived")
+	}
+}
+
+// Public addresses of the cluster's own networks are refused, also by way of NAT64.
+func TestOutside(t *testing.T) {
+	inside := []netip.Prefix{netip.MustParsePrefix("1.1.1.0/24")}
+	for address, want := range map[string]model.Code{
+		"1.1.1.1": model.Denied, "64:ff9b::1.1.1.1": model.Denied, "10.0.0.1": model.Denied, "1.1.2.1": "", "64:ff9b::1.1.2.1": "",
+	} {
+		if err := outside(netip.MustParseAddr(address), inside); model.CodeOf(err) != want {
+			t.Errorf("%s: got %v, want %q", address, err, want)
+		}
 	}
 }
 

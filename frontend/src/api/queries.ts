@@ -238,7 +238,7 @@ export interface Rights {
   operate: boolean;
   /** The user may create and delete machines, volumes and disks. */
   administer: boolean;
-  /** The user may change groups whose failovers need an approval. */
+  /** The user may create users and join tokens, and change groups whose failovers need an approval. */
   own: boolean;
 }
 

@@ -89,7 +89,11 @@ export interface paths {
         delete: operations["delete-backup-target"];
         options?: never;
         head?: never;
-        patch?: never;
+        /**
+         * Replace the access key of a bucket
+         * @description Needs the role admin.
+         */
+        patch: operations["change-backup-target"];
         trace?: never;
     };
     "/backup-targets/{ref}/backups/{id}": {
@@ -2744,6 +2748,11 @@ export interface components {
              */
             verified?: string;
         };
+        BackupTargetChange: {
+            access_key: string;
+            /** @description secret of the access key; no answer contains it */
+            secret_key: string;
+        };
         BackupTargetSpec: {
             access_key?: string;
             /** @description absolute path below a folder that export_dirs lists in node.json of each node */
@@ -3223,6 +3232,8 @@ export interface components {
             before?: string;
             /** @description commit the failover automatically, once all guests run */
             commit?: boolean;
+            /** @description for an unplanned failover: the machines' network cards are disconnected */
+            disconnected?: boolean;
             /** @description random text from the client; a repeated request with the same key returns the same failover */
             key?: string;
             /**
@@ -3230,6 +3241,8 @@ export interface components {
              * @enum {string}
              */
             kind: "planned" | "unplanned" | "test";
+            /** @description for an unplanned failover: the machines stay off until a user starts them */
+            off?: boolean;
             /** @description snapshots of single machines; they take precedence over before */
             points?: components["schemas"]["MachinePoint"][];
             /** @description name or identifier of a group, or of the replica of a machine without a group */
@@ -5157,6 +5170,41 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            /** @description The request was refused or failed. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "change-backup-target": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                ref: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["BackupTargetChange"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupTarget"];
+                };
             };
             /** @description The request was refused or failed. */
             default: {

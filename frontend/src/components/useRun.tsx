@@ -13,6 +13,11 @@ export function said(message: string): void {
   notifications.show({ message, color: 'tarn', autoClose: 3500, ...frame() });
 }
 
+/** Shows a warning until the user closes it. */
+export function warned(message: string): void {
+  notifications.show({ message, color: 'orange', autoClose: false, ...frame() });
+}
+
 /**
  * Runs the action of a button that has no dialog. An error is shown until the user closes it. After
  * a success, the given message is shown briefly.

@@ -177,6 +177,11 @@ export const deeds: typeof deedsEn = {
       undrain: 'Die Wartung von {{name}} wurde beendet',
     },
     offers: '{{name}} hat gemeldet, welche Prozessoren er hat',
+    reboot: {
+      any: 'Ein Neustart von {{name}} hat begonnen oder ist beendet',
+      back: 'Der Neustart von {{name}} ist beendet',
+      reboot: '{{name}} wird neu gestartet',
+    },
     rebuild: 'Die Daten von {{name}} werden neu kopiert',
     remove: '{{name}} wurde aus dem Cluster entfernt',
     trust: '{{name}} hat neue Schlüssel',

@@ -167,6 +167,11 @@ export const deeds = {
       undrain: 'The maintenance of {{name}} was ended',
     },
     offers: '{{name}} said which processors it has',
+    reboot: {
+      any: 'A reboot of {{name}} began or ended',
+      back: 'The reboot of {{name}} has ended',
+      reboot: '{{name}} is being rebooted',
+    },
     rebuild: 'The data of {{name}} is copied anew',
     remove: '{{name}} was removed from the cluster',
     trust: '{{name}} has new keys',

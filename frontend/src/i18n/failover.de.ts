@@ -52,6 +52,13 @@ export const failover: typeof texts = {
       title: 'Welche Daten soll {{name}} verwenden?',
       to: 'Die Maschinen laufen bei {{to}} weiter. Ihre Daten bei {{from}} bleiben dort erhalten, in Maschinen, die aus sind.',
     },
+    stay: {
+      button: 'Rückkehr stoppen',
+      confirm: 'Rückkehr stoppen',
+      first: '{{name}} bleibt bei {{to}}.',
+      second: 'Maschinen, die für die Rückkehr heruntergefahren wurden, starten bei {{to}} wieder.',
+      title: 'Die Rückkehr von {{name}} zu {{from}} stoppen?',
+    },
     undo: {
       button: 'Rückgängig machen',
       confirm: 'Rückgängig machen',

@@ -47,6 +47,13 @@ export const failover = {
       title: 'Which data shall {{name}} use?',
       to: 'The machines keep running at {{to}}. Their data at {{from}} is kept there, as machines that are off.',
     },
+    stay: {
+      button: 'Stop the return',
+      confirm: 'Stop the return',
+      first: '{{name}} stays at {{to}}.',
+      second: 'Machines that were shut down for the return start again at {{to}}.',
+      title: 'Stop the return of {{name}} to {{from}}?',
+    },
     undo: {
       button: 'Undo',
       confirm: 'Undo',

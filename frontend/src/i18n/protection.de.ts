@@ -9,9 +9,9 @@ export const protection: Texts['protection'] = {
   follow: {
     action: 'Der Maschine dort folgen',
     done: '{{name}} ist jetzt die Kopie der Maschine bei {{peer}}',
-    left: '{{name}} steht dann nicht mehr bei den Maschinen, sondern bei den Kopien von Maschinen anderer Cluster. Soll {{name}} wieder hier laufen, dann stoppen Sie die Maschine bei {{peer}} und übernehmen Sie sie hier.',
-    lost: 'Was {{name}} hier nach dem letzten Snapshot geschrieben hat, den {{peer}} hatte, wird überschrieben. Die Snapshots bleiben, bis der Zeitplan sie löscht.',
-    next: 'Wählen Sie danach auf der Seite von {{name}} bei {{peer}} diesen Cluster für die Kopien aus. Nur dann kommen Änderungen hier an.',
+    left: '{{name}} steht dann nicht mehr bei den Maschinen, sondern bei den Kopien von Maschinen anderer Cluster. Ein geplanter Umzug holt die Maschine zurück.',
+    lost: 'Der jetzige Stand von {{name}} hier bleibt in einer neuen Maschine erhalten, die aus ist.',
+    next: 'Danach werden die Änderungen bei {{peer}} zu diesem Cluster kopiert. Kommen keine an, dann wählen Sie auf der Seite von {{name}} dort diesen Cluster für die Kopien aus.',
     title: '{{name}} zur Kopie der Maschine bei {{peer}} machen',
   },
   limit: {
@@ -72,7 +72,7 @@ export const protection: Texts['protection'] = {
   reclaim: {
     action: 'Hier wieder starten lassen',
     confirm: 'Starten lassen',
-    done: '{{name}} kann hier wieder gestartet werden und folgt keinem Zeitplan',
+    done: '{{name}} gehört wieder zu diesem Cluster',
     force: 'Fortfahren, auch wenn {{peer}} nicht antwortet oder {{name}} dort an ist',
     forceText:
       'Eine Maschine, die zweimal läuft, verliert Daten: Stellen Sie sicher, dass {{name}} bei {{peer}} aus ist.',
@@ -127,20 +127,6 @@ export const protection: Texts['protection'] = {
     short: 'Übernommen',
     text: '{{name}} bleibt hier aus. Entscheiden Sie, welche der beiden Maschinen bleibt.',
     title: '{{peer}} hat {{name}} übernommen',
-  },
-  takeover: {
-    action: 'Übernehmen',
-    answers:
-      '{{peer}} antwortet. Damit nichts verloren geht, fahren Sie {{name}} dort herunter, machen Sie einen Snapshot und warten Sie, bis er hier angekommen ist.',
-    confirm: 'Übernehmen',
-    done: '{{name}} läuft jetzt hier anstelle der Maschine bei {{peer}}',
-    force: 'Übernehmen, obwohl {{name}} bei {{peer}} an ist',
-    lost: '{{name}} läuft hier mit dem Stand von {{time}} weiter ({{ago}}). Was {{name}} danach geschrieben hat, ist verloren.',
-    once: '{{name}} darf bei {{peer}} nicht mehr laufen: Eine Maschine, die zweimal läuft, verliert Daten.',
-    silent:
-      '{{peer}} antwortet nicht und kann nicht gefragt werden. Stellen Sie sicher, dass {{name}} dort aus ist und nicht startet, wenn {{peer}} zurückkommt.',
-    title: '{{name}} von {{peer}} übernehmen',
-    when: 'Übernehmen Sie eine Maschine, wenn der andere Cluster verloren ist. Sie behält ihren Namen, ihre Kennung und ihre Adressen.',
   },
   witness: {
     add: 'Zeugen hinzufügen',

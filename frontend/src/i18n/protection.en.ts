@@ -7,9 +7,9 @@ export const protection = {
   follow: {
     action: 'Follow the one there',
     done: '{{name}} is the copy of the one at {{peer}} now',
-    left: '{{name}} moves from the machines to the copies of machines of other clusters. To let {{name}} run here again, stop the one at {{peer}}, and take it over here.',
-    lost: 'Data that {{name}} wrote here after the last snapshot at {{peer}} is overwritten. Its snapshots stay until the schedule deletes them.',
-    next: 'Then choose this cluster for the copies of {{name}}, on its page at {{peer}}. Only so do changes arrive here.',
+    left: '{{name}} moves from the machines to the copies of machines of other clusters. A planned failover brings it back.',
+    lost: 'The present data of {{name}} here is kept in a new machine, which is off.',
+    next: 'From then on, the changes at {{peer}} are copied to this cluster. If none arrive, choose this cluster for the copies, on the page of {{name}} there.',
     title: 'Make {{name}} the copy of the one at {{peer}}',
   },
   limit: {
@@ -70,7 +70,7 @@ export const protection = {
   reclaim: {
     action: 'Let it start here again',
     confirm: 'Let it start',
-    done: '{{name}} can be started here again, and follows no schedule',
+    done: '{{name}} belongs to this cluster again',
     force: 'Go on though {{peer}} does not answer, or has {{name}} on',
     forceText: 'A machine that runs twice loses data: make sure that {{name}} is off at {{peer}}.',
     lost: '{{name}} starts here with its data here. Data that {{name}} wrote at {{peer}} stays there.',
@@ -123,20 +123,6 @@ export const protection = {
     short: 'Taken over',
     text: '{{name}} stays off here. Decide which of the two is kept.',
     title: '{{peer}} has taken {{name}} over',
-  },
-  takeover: {
-    action: 'Take over',
-    answers:
-      '{{peer}} answers. To lose nothing, shut {{name}} down there, take a snapshot of it, and wait until that has arrived here.',
-    confirm: 'Take over',
-    done: '{{name}} takes the place of the one at {{peer}}',
-    force: 'Take over though {{name}} is on at {{peer}}',
-    lost: '{{name}} starts here with its data of {{time}} ({{ago}}). Everything that {{name}} wrote after that is lost.',
-    once: '{{name}} must not run at {{peer}} any more: a machine that runs twice loses data.',
-    silent:
-      '{{peer}} does not answer and cannot be asked. Make sure that {{name}} is off there, and does not start there when {{peer}} comes back.',
-    title: 'Take {{name}} over from {{peer}}',
-    when: 'Take a machine over when the other cluster is lost. It keeps its name, its identity and its addresses.',
   },
   witness: {
     add: 'Add a witness',

@@ -7,7 +7,7 @@ export const users = {
   password: 'Passwort',
   role: 'Rolle',
   roles: {
-    admin: 'Ändert alles außer Benutzern',
+    admin: 'Ändert alles, aber legt keine Benutzer an und lässt keine Server beitreten',
     operator: 'Startet und stoppt Maschinen und benutzt ihre Konsolen',
     owner: 'Ändert alles',
     viewer: 'Sieht alles und ändert nichts',

@@ -7,7 +7,7 @@ export const users = {
   password: 'Password',
   role: 'Role',
   roles: {
-    admin: 'Changes everything but users',
+    admin: 'Changes everything, but creates no users and lets no servers join',
     operator: 'Starts and stops machines, and uses their consoles',
     owner: 'Changes everything',
     viewer: 'Sees everything, and changes nothing',

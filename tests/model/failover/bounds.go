@@ -8,6 +8,10 @@ var (
 		{Name: "late first copy", Machines: 1, Writes: 2, Ops: 1, Faults: 1, Losses: 1, Late: true},
 		{Name: "two machines", Machines: 2, Writes: 1, Ops: 2, Faults: 2},
 		{Name: "rehearsals", Machines: 1, Writes: 1, Ops: 2, Faults: 1, Tests: 2},
+		{Name: "given up", Machines: 1, Writes: 1, Ops: 1, Faults: 1, Losses: 1},
+		{Name: "full pool", Machines: 1, Writes: 1, Ops: 2, Fills: 2},
+		{Name: "deleted machines", Machines: 2, Writes: 1, Ops: 1, Faults: 1, Erases: 1},
+		{Name: "second failover", Machines: 1, Writes: 1, Ops: 2, Faults: 1},
 	}
 	medium = []Bound{
 		{Name: "two operations, two faults", Machines: 1, Writes: 2, Ops: 2, Faults: 2},
@@ -29,5 +33,5 @@ var (
 // wide is the bound for random walks.
 var wide = Bound{
 	Name: "random walks", Machines: 2, Writes: 6, Ops: 12, Faults: 12, Losses: 2, Tests: 4, Deletes: 2,
-	Witness: true, Local: true, Late: true,
+	Fills: 6, Erases: 2, Witness: true, Local: true, Late: true,
 }

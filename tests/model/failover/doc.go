@@ -8,7 +8,8 @@
 //
 // A cluster is one atomic unit here. If a leader is lost between two steps, its successor takes the next
 // step later, because everything that a step needs is in the record. Failures within a cluster, time, bytes
-// and the configuration of machines are not in the model.
+// and the configuration of machines are not in the model. Pools get full, clusters are lost for good, and operators delete
+// machines by mistake. Copies may come late: any other step may come before them.
 //
 // The states of the model and their names in the product:
 //
@@ -17,9 +18,11 @@
 //	Conflict                source: given, with guests that ran until it heard of the failover
 //	KeepOwner, KeepOther    dr resolve
 //	Trial                   target: taking, starting, trial
-//	Trial, Leaving Switch   target: switching
+//	Trial, Leaving Switch   target: taking with an older snapshot, switching
 //	Trial, Leaving Back     target: returning
-//	Owner, after a Trial    target: protecting, done
+//	Owner that Ends         target: protecting
+//	Owner, after that       target: done
+//	GiveUp                  vm protect --no-peer, or --to another cluster
 //
 // The witness is backend/protection/witness. A cluster of the product asks it before each start of a guest, instead of once
 // after its own start. If only the witness answers, guests that run already go on until the clusters meet.

@@ -13,6 +13,8 @@ const (
 	MeetWitness
 	LoseCluster
 	Replace
+	GetFull
+	Free
 	Delay
 
 	// Events caused by guests and by the product itself.
@@ -41,6 +43,8 @@ const (
 	EndTest
 	Pause
 	Delete
+	Erase
+	EraseOne
 	SendAgain
 
 	// Answers of an operator.
@@ -48,7 +52,9 @@ const (
 	Resume
 	StayOwner
 	StayTrial
+	StayHere
 	Commit
+	GiveUp
 	Undo
 	KeepOwner
 	KeepOther
@@ -64,6 +70,8 @@ var eventName = [events]string{
 	MeetWitness:  "reaches the witness again",
 	LoseCluster:  "is lost for good",
 	Replace:      "an empty cluster takes the place, and is paired",
+	GetFull:      "its pool gets fuller",
+	Free:         "its pool has room again",
 	Delay:        "has sent, with delay, version",
 	Write:        "a guest writes",
 	Hear:         "hears of term",
@@ -88,22 +96,26 @@ var eventName = [events]string{
 	EndTest:      "operator: end the rehearsal",
 	Pause:        "operator: pause the replication",
 	Delete:       "operator: delete the snapshot of version",
+	Erase:        "operator: delete all machines by mistake",
+	EraseOne:     "operator: delete a machine by mistake",
 	SendAgain:    "the last request comes a second time",
 	Release:      "answer: start though nobody can be asked",
 	Resume:       "answer: resume the replication",
 	StayOwner:    "answer: call the planned failover off",
 	StayTrial:    "answer: call the undoing off",
+	StayHere:     "answer: stay with the present data",
 	Commit:       "answer: commit",
+	GiveUp:       "answer: the other side is lost, send it no copies",
 	Undo:         "answer: undo",
 	KeepOwner:    "answer: the other side's data is right",
 	KeepOther:    "answer: the other side's data is right, give the group back",
 }
 
-// A Way is an order of preference for bringing the group back: its first possible event comes next. Both
-// ways lead from every state to a protected group.
+// A Way is an order of preference for bringing the group back: its first possible event comes next. The ways onward and
+// back lead from every state to a protected group.
 type Way []Event
 
-var repairs = Way{MendLink, StartCluster, Replace, MeetWitness, Hear, Ask, Unplug, Resume}
+var repairs = Way{MendLink, StartCluster, Free, Replace, MeetWitness, Hear, Ask, Release, Unplug, Resume, GiveUp}
 
 // onward answers each question by continuing the operation.
 var onward = append(repairs[:len(repairs):len(repairs)],
@@ -111,5 +123,11 @@ var onward = append(repairs[:len(repairs):len(repairs)],
 
 // back answers each question by returning to the earlier state, as long as that is possible.
 var back = append(repairs[:len(repairs):len(repairs)],
-	Become, StayOwner, Give, Sure, Keep, Arrive, Confirm, StopGuest, Cut, KeepOther, Undo, KeepOwner, Commit, StartGuest,
+	StayHere, Become, StayOwner, Give, Sure, Keep, Arrive, Confirm, StopGuest, Cut, KeepOther, Undo, KeepOwner, Commit, StartGuest,
 	StayTrial, TakeOver)
+
+// atOnce makes the group run, although nothing is repaired.
+var atOnce = Way{
+	Hear, Ask, StartAlone, Release, Unplug, StayOwner, StayTrial, StayHere,
+	StopGuest, Become, Keep, Sure, Give, StartGuest, TakeOver,
+}

@@ -44,6 +44,15 @@ const (
 	RehearsalConnected
 	RehearsalOnReplica
 	CleanupResumes
+
+	// Found by drills with the product.
+	NeverGivenUp
+	DeletedRefuses
+	OneMissing
+	SwitchOneWay
+	UndoOneWay
+	PlanForgotten
+	CommitSkips
 	mistakes
 )
 
@@ -85,4 +94,12 @@ var mistake = [mistakes]struct{ name, bound, text string }{
 	RehearsalConnected: {"rehearsal-connected", "rehearsals", "a rehearsal's machines are on the real networks"},
 	RehearsalOnReplica: {"rehearsal-on-replica", "rehearsals", "a rehearsal runs on the replica, not on a clone"},
 	CleanupResumes:     {"cleanup-resumes", "rehearsals", "the end of a rehearsal resumes a replication that it had not paused"},
+
+	NeverGivenUp:   {"never-given-up", "given up", "a committed failover waits for ever for a cluster that is lost"},
+	DeletedRefuses: {"deleted-refuses", "deleted machines", "a cluster whose machines were deleted gets no new copies after the commit"},
+	OneMissing:     {"one-missing", "deleted machines", "a machine that was deleted at the source stops the copies of the others"},
+	SwitchOneWay:   {"switch-one-way", "full pool", "guests shut down for another point, and only that point can start them"},
+	UndoOneWay:     {"undo-one-way", "", "guests shut down for an undo, and only the other side can start them"},
+	PlanForgotten:  {"plan-forgotten", "second failover", "after an undo, the copy has lost its schedule"},
+	CommitSkips:    {"commit-skips", "", "a commit ends the start of the machines"},
 }

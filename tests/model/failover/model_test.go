@@ -41,7 +41,7 @@ func TestRulesHold(t *testing.T) {
 func TestMistakesAreCaught(t *testing.T) {
 	all := slices.Concat(small, medium)
 	for k := None + 1; k < mistakes; k++ {
-		if !*nightly && k != GiveEarly && k != GuestLeftOn && k != SourceReturns && k != SyncInTrial {
+		if !*nightly && k < NeverGivenUp && k != GiveEarly && k != GuestLeftOn && k != SourceReturns && k != SyncInTrial {
 			continue // planned failovers depend on these
 		}
 		t.Run(mistake[k].name, func(t *testing.T) {

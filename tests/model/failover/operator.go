@@ -13,6 +13,9 @@ func (m *Model) operate(s *State, x int, out emit) {
 	if s.Deletes < m.Deletes {
 		m.delete(s, x, out)
 	}
+	if s.Erases < m.Erases {
+		m.erase(s, x, out)
+	}
 }
 
 // handOver begins a planned failover. The request goes to the owner, from the other side's executor or
@@ -39,7 +42,8 @@ func (m *Model) takeOver(s *State, x int, out emit) {
 		return
 	}
 	for v := range Version(versions) {
-		if !(c.Snaps | set(c.Disk)).has(v) {
+		newer := !s.within(c.Disk, v)
+		if !(c.Snaps | set(c.Disk)).has(v) || newer && c.Full == Brim {
 			continue
 		}
 		t := *s
@@ -58,10 +62,11 @@ func (m *Model) takeOver(s *State, x int, out emit) {
 		default:
 			continue
 		}
-		if !s.within(c.Disk, v) && (c.Role != Replica || m.Mistake != NewerDropped) {
-			q.keep()
+		if newer && (c.Role != Replica || m.Mistake != NewerDropped) {
+			q.Leaving, q.Point = Switch, v // the newer data is kept first
+		} else {
+			q.Disk = v
 		}
-		q.Disk = v
 		m.remember(&t, TakeOver, x)
 		out(Step{TakeOver, x, uint8(v)}, &t)
 	}
@@ -72,15 +77,20 @@ func (m *Model) choose(s *State, x int, out emit) {
 	c, p := &s.At[x], &s.At[1-x]
 	t := *s
 	if c.Role == Trial && c.Leaving == Stay && !c.Held {
-		t.At[x].Role = Owner
+		t.At[x].Role, t.At[x].Ends = Owner, true
 		out(Step{Event: Commit, At: x}, &t)
+	}
+	if c.Ends && !s.near() && m.Mistake != NeverGivenUp {
+		t = *s
+		t.At[x].Ends = false
+		out(Step{Event: GiveUp, At: x}, &t)
 	}
 	if c.Role == Conflict && c.On == 0 && s.agreed() && p.owns() && p.Leaving == Stay {
 		t = *s
 		t.At[x].Role = Fenced
 		out(Step{Event: KeepOwner, At: x}, &t)
 	}
-	if c.Leaving != Stay || c.Held || !s.agreed() || p.On != 0 {
+	if c.Leaving != Stay || c.Held || !s.agreed() || p.On != 0 || p.Less || c.Full == Brim {
 		return
 	}
 	t = *s
@@ -149,6 +159,27 @@ func (m *Model) delete(s *State, x int, out emit) {
 			t.Gone |= s.listed() &^ t.listed()
 			out(Step{Delete, x, uint8(v)}, &t)
 		}
+	}
+}
+
+// erase deletes the group, or one of its machines, by mistake. The record refuses this while the machines are about to
+// move. Of the group, one machine is deleted only after the other side has taken over. Before that, the group would simply
+// be smaller.
+func (m *Model) erase(s *State, x int, out emit) {
+	c, p := &s.At[x], &s.At[1-x]
+	if c.Role != Owner || c.Leaving != Stay || p.Role == Empty {
+		return
+	}
+	t := *s
+	t.Erases++
+	t.At[x] = Cluster{Up: true, Term: c.Term, Full: c.Full, Disk: nothing, Base: nothing, Next: nothing}
+	t.Gone |= s.listed() &^ t.listed()
+	out(Step{Event: Erase, At: x}, &t)
+	if m.Machines > 1 && p.owns() && !s.agreed() && !c.Less {
+		t = *s
+		t.Erases++
+		t.At[x].Less, t.At[x].On = true, c.On&1
+		out(Step{Event: EraseOne, At: x}, &t)
 	}
 }
 

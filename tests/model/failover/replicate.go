@@ -13,7 +13,7 @@ func (m *Model) replicate(s *State, x int, out emit) {
 		out(Step{Arrive, 1 - x, uint8(c.Next)}, &t)
 	}
 	sends := c.Role == Owner && c.Leaving != Back || c.Role == Trial && m.Mistake == SyncInTrial
-	if !sends || s.Paused || !s.agreed() {
+	if !sends || s.Paused || !s.agreed() || !c.Plan {
 		return
 	}
 	// An empty cluster gets one complete snapshot. Writes during the transfer do not replace that
@@ -61,7 +61,10 @@ func (m *Model) takes(s *State, y int, msg Message) bool {
 	p := &s.At[y]
 	newer := p.Role != Replica || !p.Got || !s.within(msg.Next, p.Disk) || m.Mistake == OldAgain
 	spare := p.Role == Replica || p.Role == Fenced || p.Role == Empty
-	return p.Up && p.On == 0 && p.Term == msg.Term && newer && spare
+	if m.Mistake == OneMissing && p.Less || m.Mistake == DeletedRefuses && p.Role == Empty && s.At[1-y].Ends {
+		return false
+	}
+	return p.Up && p.On == 0 && p.Term == msg.Term && newer && spare && p.Full == Room
 }
 
 // arrive makes a snapshot the newest one of cluster y, and the content of y's disks. Data that only y has
@@ -91,7 +94,7 @@ func (m *Model) arrive(s *State, y int, msg Message, out emit) {
 	if s.At[1-y].Role == Trial && p.Role == Fenced {
 		t.Wrong = Overwritten
 	}
-	q.Role, q.Got, q.Disk, q.Next = Replica, true, msg.Next, msg.Next
+	q.Role, q.Got, q.Disk, q.Next, q.Plan, q.Less = Replica, true, msg.Next, msg.Next, true, false
 	q.Snaps |= set(msg.Next)
 	q.Kept &^= s.contained(q.Kept, msg.Next)
 	out(Step{Arrive, y, uint8(msg.Next)}, &t)

@@ -35,6 +35,8 @@ var wrongName = [...]string{
 //	O5  An interrupted operation can be either finished or undone, but not both.
 //	    A repeated request changes nothing (recovers, and Wrong).
 //	O6  A rehearsal does not change the result of a failover.
+//	O7  As long as a cluster with the group's data works, an operator can make the
+//	    group run, although nothing that is broken or full is repaired (recovers).
 func (m *Model) check(s *State) string {
 	a, b := &s.At[0], &s.At[1]
 	if s.Wrong != Right {
@@ -79,12 +81,25 @@ func (m *Model) check(s *State) string {
 func (m *Model) protectedAt(s *State) int {
 	for x := range s.At {
 		c, p := &s.At[x], &s.At[1-x]
-		if s.agreed() && !s.Paused && c.Role == Owner && c.Leaving == Stay && c.On == 1<<m.Machines-1 &&
+		if s.agreed() && !s.Paused && c.Role == Owner && c.Leaving == Stay && c.On == m.all(c) &&
 			p.Role == Replica && c.Disk == c.Next && c.Next == c.Base && p.Next == c.Next {
 			return x
 		}
 	}
 	return -1
+}
+
+// served reports whether the group runs, or no cluster that works has its data.
+func (m *Model) served(s *State) bool {
+	lost := true
+	for x := range s.At {
+		c := &s.At[x]
+		if c.Up && c.owns() && c.On == m.all(c) {
+			return true
+		}
+		lost = lost && (!c.Up || c.Role == Empty)
+	}
+	return lost
 }
 
 // report checks the report of writes missing in the group's data. The kept snapshots are that report.
@@ -120,7 +135,8 @@ func (m *Model) tidy(s *State) {
 		met = met && (c.On == 0 || c.owns())
 		c.Held = c.Held && c.owns()
 		c.Got = c.Got && m.Late // matters for late snapshots alone
-		if c.Role == Owner {
+		c.Ends = c.Ends && c.Role == Owner && (!s.agreed() || s.At[1-x].Role != Replica)
+		if c.Role == Owner && c.Leaving != Back {
 			c.Kept &^= s.contained(c.Kept, c.Disk) // the group has this data again
 		}
 		if m.witnessed(s, x) && m.Mistake != WitnessNotTold {

@@ -47,7 +47,7 @@ type Search struct {
 	Count int
 
 	seen  Table
-	cured [2]Table // states with a known way to a protected group
+	cured [3]Table // states from which a way is known to lead to its end
 	mu    sync.Mutex
 	bad   uint64
 	what  string
@@ -140,8 +140,10 @@ func (s Step) String() string {
 	return text
 }
 
-// ways has the rank of each event in both Ways; 0: not in the Way.
-var ways = [2][events]int{onward.ranks(), back.ranks()}
+// ways has the rank of each event in each Way; 0: not in the Way.
+var ways = [3][events]int{onward.ranks(), back.ranks(), atOnce.ranks()}
+
+const toRun = 2 // the way that only makes the group run
 
 func (w Way) ranks() (ranks [events]int) {
 	for i, e := range w {
@@ -150,16 +152,20 @@ func (w Way) ranks() (ranks [events]int) {
 	return ranks
 }
 
-// recovers follows a way without faults until the group is protected (O3, O5). It returns the violation,
+// recovers follows a way without faults until the group is protected (O3, O5) or runs (O7). It returns the violation,
 // or "". If see is not nil, it is called with each step.
 func (x *Search) recovers(s State, way int, see emit) string {
 	free := x.Model
-	free.Ops, free.Faults, free.Losses, free.Deletes = 1, 0, 0, 0
+	free.Ops, free.Faults, free.Losses, free.Deletes, free.Fills, free.Erases = 1, 0, 0, 0, 0, 0
+	there, cannot := func() bool { return free.protectedAt(&s) >= 0 }, "O3: the group cannot be brought back to protected"
+	if way == toRun {
+		there, cannot = func() bool { return free.served(&s) }, "O7: the group cannot be made to run"
+	}
 	var path []uint64
 	for range 100 {
-		s.Ops, s.Faults, s.Losses, s.Tests, s.Deletes = 0, 0, 0, 0, 0
+		s.Ops, s.Faults, s.Losses, s.Tests, s.Deletes, s.Fills, s.Erases = 0, 0, 0, 0, 0, 0, 0
 		h := hash(&s, nil)
-		if x.cured[way].has(h) || free.protectedAt(&s) >= 0 {
+		if x.cured[way].has(h) || there() {
 			for _, h := range path {
 				x.cured[way].claim(h, 0)
 			}
@@ -168,7 +174,7 @@ func (x *Search) recovers(s State, way int, see emit) string {
 		path = append(path, h)
 		step, next := free.follow(&s, &ways[way])
 		if step.Event == 0 {
-			return "O3: the group cannot be brought back to protected"
+			return cannot
 		}
 		if see != nil {
 			see(step, &next)
@@ -181,12 +187,12 @@ func (x *Search) recovers(s State, way int, see emit) string {
 	return "O3: bringing the group back does not end"
 }
 
-// follow takes the possible step that comes first in a way. An operator forces a failover only if no side
-// owns the group.
+// follow takes the possible step that comes first in a way. An operator forces a failover only if no side that works owns
+// the group.
 func (m *Model) follow(s *State, ranks *[events]int) (best Step, next State) {
 	m.steps(s, func(step Step, t *State) {
 		rank := ranks[step.Event]
-		if step.Event == TakeOver && (s.At[0].owns() || s.At[1].owns() || step.Arg != uint8(s.At[step.At].Disk)) {
+		if step.Event == TakeOver && (s.At[0].Up && s.At[0].owns() || s.At[1].Up && s.At[1].owns() || step.Arg != uint8(s.At[step.At].Disk)) {
 			rank = 0
 		}
 		if rank != 0 && (best.Event == 0 || rank < ranks[best.Event]) {

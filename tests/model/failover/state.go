@@ -84,6 +84,25 @@ type Cluster struct {
 	Base    Version // newest snapshot known to be on both sides
 	Next    Version // the next one: in transit, or received
 	Got     bool    // a snapshot has come in this term
+
+	Ends bool // committed a failover, which ends when the other side has a copy
+	Plan bool // knows the schedule of the copies
+	Less bool // an operator has deleted one of the machines here by mistake
+	Full Fill // of the pool
+}
+
+// A Fill is how full a pool is.
+type Fill uint8
+
+const (
+	Room Fill = iota // for everything
+	Full             // takes no snapshots. Machines can still be cloned to keep their data
+	Brim             // takes no clones either
+)
+
+// busy reports whether the cluster takes part in a failover that is under way. Its pairing cannot be removed then.
+func (c *Cluster) busy() bool {
+	return c.Ends || c.Leaving != Stay || c.Role == Trial || c.Role == Fenced || c.Role == Conflict
 }
 
 // pinned returns the snapshots that must not be deleted.
@@ -114,7 +133,7 @@ type State struct {
 	Wrong  Wrong // a violation by a step
 
 	// Used up of the bound.
-	Ops, Faults, Losses, Tests, Deletes uint8
+	Ops, Faults, Losses, Tests, Deletes, Fills, Erases uint8
 }
 
 // A Message is a snapshot in transit, as the difference from a common one.
@@ -196,8 +215,8 @@ func (s *State) key(k []byte) []byte {
 	k = k[:0]
 	for i := range s.At {
 		c := &s.At[i]
-		k = append(k, bit(c.Up)|bit(c.Held)<<1|bit(c.Test)<<2|bit(c.Got)<<3|c.On<<4,
-			byte(c.Term), byte(c.Role)<<4|byte(c.Leaving)|bit(c.Sure)<<3,
+		k = append(k, bit(c.Up)|bit(c.Held)<<1|bit(c.Test)<<2|bit(c.Got)<<3|c.On<<4|bit(c.Ends)<<6|bit(c.Plan)<<7,
+			byte(c.Term)|byte(c.Full)<<6, byte(c.Role)<<4|byte(c.Leaving)|bit(c.Sure)<<3|bit(c.Less)<<7,
 			byte(c.Disk)<<4|byte(c.Point), byte(c.Snaps), byte(c.Kept), byte(c.Base)<<4|byte(c.Next))
 	}
 	for _, h := range s.Has[1 : versions-1] {
@@ -206,7 +225,7 @@ func (s *State) key(k []byte) []byte {
 	k = append(k, s.Late.To<<7|byte(s.Late.Term), byte(s.Late.Base)<<4|byte(s.Late.Next))
 	return append(k, bit(s.Link)|bit(s.Paused)<<1|bit(s.Window)<<2|s.Far<<3, byte(s.Known),
 		s.Writes, byte(s.Gone), byte(s.Asked.Event), s.Asked.At, byte(s.Wrong),
-		s.Ops<<4|s.Faults, s.Losses<<4|s.Tests, s.Deletes)
+		s.Ops<<4|s.Faults, s.Losses<<4|s.Tests, s.Deletes<<5|s.Fills<<2|s.Erases)
 }
 
 var roleName = [...]string{"empty", "replica", "owner", "trial", "fenced", "conflict"}
@@ -228,6 +247,10 @@ func (s *State) String() string {
 			{c.Leaving == Hand, " handing over"},
 			{c.Leaving == Back, " giving back"},
 			{c.Leaving == Switch, " switching"},
+			{c.Ends, " waits for the first copy"},
+			{c.Less, " lacks a machine"},
+			{c.Full == Full, " full"},
+			{c.Full == Brim, " full to the brim"},
 		} {
 			if word.on {
 				b.WriteString(word.text)

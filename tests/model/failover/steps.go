@@ -10,6 +10,8 @@ type Bound struct {
 	Losses   uint8 // clusters lost for good and replaced by empty ones
 	Tests    uint8 // rehearsals; with any, the replication can be paused too
 	Deletes  uint8 // kept snapshots deleted by an operator
+	Fills    uint8 // how often a pool gets fuller
+	Erases   uint8 // machines deleted by mistake
 	Witness  bool
 	Local    bool // local snapshots, which are never sent
 	Late     bool // a sent snapshot may arrive at any later time; costs a fault
@@ -35,7 +37,7 @@ func (m *Model) start() State {
 	s := State{Link: true, Known: first}
 	s.Has[installed] = set(installed)
 	for i := range s.At {
-		s.At[i] = Cluster{Up: true, Term: first, Role: Replica, Snaps: set(installed)}
+		s.At[i] = Cluster{Up: true, Term: first, Role: Replica, Snaps: set(installed), Plan: true}
 	}
 	s.At[first.owner()].Role = Owner
 	s.At[1-first.owner()].Got = true
@@ -86,11 +88,30 @@ func (m *Model) faults(s *State, out emit) {
 			out(Step{Event: pick(far, MeetWitness, MissWitness), At: x}, &t)
 		}
 		m.lose(s, x, out)
+		if s.Fills < m.Fills && c.Full < Brim {
+			t := *s
+			t.Fills++
+			t.At[x].Full++
+			out(Step{Event: GetFull, At: x}, &t)
+		}
+		if c.Full != Room {
+			t := *s
+			t.At[x].Full = Room
+			out(Step{Event: Free, At: x}, &t)
+		}
 	}
 }
 
+// all returns the machines of the group that a cluster has.
+func (m *Model) all(c *Cluster) uint8 {
+	if c.Less {
+		return 1
+	}
+	return 1<<m.Machines - 1
+}
+
 // lose removes a cluster for good. An empty one replaces it when it is paired with the other cluster. The
-// witness then begins anew with the other cluster's term.
+// witness then begins anew with the other cluster's term. Before that, the other cluster must have ended its failover.
 func (m *Model) lose(s *State, x int, out emit) {
 	c, p := &s.At[x], &s.At[1-x]
 	if s.Losses < m.Losses && c.Role != Empty && p.Role != Empty {
@@ -104,7 +125,7 @@ func (m *Model) lose(s *State, x int, out emit) {
 		}
 		out(Step{Event: LoseCluster, At: x}, &t)
 	}
-	if !c.Up && c.Role == Empty && s.Link && p.Up {
+	if !c.Up && c.Role == Empty && s.Link && p.Up && !p.busy() {
 		t := *s
 		t.At[x].Up, t.At[x].Term = true, p.Term
 		if m.Mistake != OldWitness {
@@ -186,7 +207,7 @@ func (m *Model) hold(s *State, x int, out emit) {
 // the group.
 func (m *Model) guests(s *State, x int, out emit) {
 	c := &s.At[x]
-	if m.mayRun(s, x) && c.On != 1<<m.Machines-1 {
+	if m.mayRun(s, x) && c.On != m.all(c) {
 		t := *s
 		t.At[x].On |= c.On + 1 // the first machine that is off
 		if m.reachable(s, x) > c.Term {
@@ -216,6 +237,8 @@ func (m *Model) mayRun(s *State, x int) bool {
 		return true
 	case m.Mistake == BootUnasked && c.owns():
 		return c.Leaving == Stay
+	case m.Mistake == CommitSkips && c.Ends:
+		return false
 	}
 	return c.owns() && c.Leaving == Stay && !c.Held && m.heard(s, x) <= c.Term
 }
@@ -240,7 +263,9 @@ func (m *Model) leave(s *State, x int, out emit) {
 	}
 	t := *s
 	t.At[x].Leaving, t.At[x].Sure = Stay, false
-	out(Step{Event: pick(c.Leaving == Hand, StayOwner, StayTrial), At: x}, &t)
+	if c.Leaving == Hand || m.Mistake != UndoOneWay {
+		out(Step{Event: pick(c.Leaving == Hand, StayOwner, StayTrial), At: x}, &t)
+	}
 	if c.On != 0 {
 		t := *s
 		t.At[x].On &= c.On - 1
@@ -249,6 +274,14 @@ func (m *Model) leave(s *State, x int, out emit) {
 	sent := p.Role == Replica && (c.Disk == c.Next && c.Base == c.Next || m.Mistake == NoFinalSync)
 	untouched := p.Role == Conflict || p.Role == Fenced && (c.Role == Trial || m.Mistake == UndoAfterCommit)
 	off := c.On == 0 || m.Mistake == GuestLeftOn && c.On != 1<<m.Machines-1
+	if c.Leaving == Back && off && !s.within(c.Disk, p.Disk) && !c.Kept.has(c.Disk) && m.Mistake != TailNotKept {
+		if c.Full != Brim {
+			t = *s
+			t.At[x].keep()
+			out(Step{Keep, x, uint8(c.Disk)}, &t)
+		}
+		return
+	}
 	if !c.Sure {
 		if off && s.agreed() && (c.Leaving == Hand && sent || c.Leaving == Back && untouched) {
 			t = *s
@@ -260,6 +293,7 @@ func (m *Model) leave(s *State, x int, out emit) {
 	t = *s
 	t.At[x].Term++
 	t.At[x].Role, t.At[x].Leaving, t.At[x].Sure = Fenced, Stay, false
+	t.At[x].Plan = c.Plan && (m.Mistake != PlanForgotten || c.Leaving != Back)
 	switch {
 	case c.Leaving == Hand && p.Role == Replica && !s.within(c.Disk, p.Disk):
 		t.Wrong = PlannedLoss
@@ -277,17 +311,24 @@ func (m *Model) leave(s *State, x int, out emit) {
 	out(Step{Give, x, uint8(c.Term + 1)}, &t)
 }
 
-// become replaces the disks by the chosen snapshot once all guests are off. Data written since is kept.
+// become replaces the disks by the chosen snapshot once all guests are off. Data written since is kept. If there is no
+// room for that, an operator can stay with the present data.
 func (m *Model) become(s *State, x int, out emit) {
 	c := &s.At[x]
+	if m.Mistake != SwitchOneWay {
+		t := *s
+		t.At[x].Leaving, t.At[x].Point = Stay, 0
+		out(Step{Event: StayHere, At: x}, &t)
+	}
 	t := *s
 	q := &t.At[x]
+	newer := !s.within(c.Disk, c.Point) && m.Mistake != PointDropsTrial
 	switch {
 	case c.On != 0:
 		q.On &= c.On - 1
 		out(Step{Event: StopGuest, At: x}, &t)
-	case c.Snaps.has(c.Point):
-		if !s.within(c.Disk, c.Point) && m.Mistake != PointDropsTrial {
+	case c.Snaps.has(c.Point) && (!newer || c.Full != Brim):
+		if newer {
 			q.keep()
 		}
 		q.Disk, q.Point, q.Leaving = c.Point, 0, Stay

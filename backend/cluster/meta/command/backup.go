@@ -54,11 +54,12 @@ type BackupDelete struct {
 	Backup  string               `json:"backup"`  // the name of the backup's snapshot
 }
 
-// BackupVerified records that all backups at a target were read.
+// BackupVerified records that all backups at a target were read, or with Partly that damage was found by other means.
 type BackupVerified struct {
 	Returns[model.BackupTarget]
 	Target model.BackupTargetID `json:"target"`
 	Damage string               `json:"damage,omitempty"` // for people; empty: all backups are intact
+	Partly bool                 `json:"partly,omitempty"`
 }
 
 // Kind implements Command, here and below.

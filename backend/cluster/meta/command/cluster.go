@@ -80,6 +80,14 @@ type NodeDrain struct {
 	Cancel bool         `json:"cancel,omitempty"`
 }
 
+// NodeReboot records that a node begins to reboot, or with Done that the reboot has ended. It is refused with model.Conflict
+// while another node reboots: without both, there might be no majority.
+type NodeReboot struct {
+	Returns[model.Node]
+	Node model.NodeID `json:"node"`
+	Done bool         `json:"done,omitempty"`
+}
+
 // DiskAdd adds a formatted disk to the pool.
 type DiskAdd struct {
 	Returns[model.Disk]
@@ -152,6 +160,7 @@ func (NodeUpdate) Kind() Kind    { return KindNodeUpdate }
 func (NodeVoter) Kind() Kind     { return KindNodeVoter }
 func (NodeRemove) Kind() Kind    { return KindNodeRemove }
 func (NodeDrain) Kind() Kind     { return KindNodeDrain }
+func (NodeReboot) Kind() Kind    { return KindNodeReboot }
 func (DiskAdd) Kind() Kind       { return KindDiskAdd }
 func (DiskUpdate) Kind() Kind    { return KindDiskUpdate }
 func (UserCreate) Kind() Kind    { return KindUserCreate }
@@ -170,6 +179,7 @@ func (c NodeUpdate) Object() string    { return "node " + c.Node.String() }
 func (c NodeVoter) Object() string     { return "node " + c.Node.String() }
 func (c NodeRemove) Object() string    { return "node " + c.Node.String() }
 func (c NodeDrain) Object() string     { return "node " + c.Node.String() }
+func (c NodeReboot) Object() string    { return "node " + c.Node.String() }
 func (c DiskAdd) Object() string       { return "disk " + c.Disk.ID.String() }
 func (c DiskUpdate) Object() string    { return "disk " + c.Disk.String() }
 func (c UserCreate) Object() string    { return "user " + c.ID.String() }

@@ -87,6 +87,7 @@ var formats = map[Kind]format{
 	KindObserve: {"events.observe", read[Observe]},
 
 	KindNodeRebuild:    {"node.rebuild", read[NodeRebuild]},
+	KindNodeReboot:     {"node.reboot", read[NodeReboot]},
 	KindScheduleSet:    {"schedule.set", read[ScheduleSet]},
 	KindScheduleDelete: {"schedule.delete", read[ScheduleDelete]},
 	KindProtectionSet:  {"vm.protect", read[ProtectionSet]},

@@ -111,6 +111,7 @@ func examples() []Command {
 			Kind: model.EventNodeLost, Time: noon, Node: model.Subject{ID: "1", Name: "n1"},
 		}}}, Ended: []string{"node 2"}},
 		NodeRebuild{Node: 1},
+		NodeReboot{Node: 1, Done: true},
 		ScheduleSet{First: true, Schedules: []model.Schedule{{
 			ID: 20, Name: "hourly", Zone: "UTC", Rules: []model.ScheduleRule{{When: "FREQ=HOURLY", Keep: 24}}, Created: noon,
 		}}},

@@ -89,6 +89,7 @@ const (
 	KindObserve Kind = 71
 
 	KindNodeRebuild    Kind = 72
+	KindNodeReboot     Kind = 73
 	KindScheduleSet    Kind = 80
 	KindScheduleDelete Kind = 81
 	KindProtectionSet  Kind = 82

@@ -53,6 +53,8 @@ func ActionOf(cmd Command) string {
 		return string(c.Ask)
 	case NodeDrain:
 		return either(c.Cancel, "undrain", "drain")
+	case NodeReboot:
+		return either(c.Done, "back", "reboot")
 	case DiskDrain:
 		return either(c.Cancel, "keep", "drain")
 	case SnapshotRevert:

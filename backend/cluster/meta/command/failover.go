@@ -37,6 +37,7 @@ type FailoverTurn struct {
 	Failover model.FailoverID    `json:"failover"`
 	From     model.FailoverState `json:"from"`
 	To       model.FailoverState `json:"to"`
+	Step     int                 `json:"step,omitempty"` // how many states the half had when the work for this change began; 0: any
 	Problem  string              `json:"problem,omitempty"`
 
 	// Machines are in the order of the failover's machines. They carry what the proposer knows: the other half's data
@@ -47,6 +48,8 @@ type FailoverTurn struct {
 	// Decided means that machines ran in both clusters, and that an operator knew this and chose the
 	// target's data.
 	Decided bool `json:"decided,omitempty"`
+	// Commit commits the failover as soon as all machines have started.
+	Commit bool `json:"commit,omitempty"`
 
 	// If From and To are equal, operators control the start of the machines with these fields. Hold makes
 	// the next stage wait, or lets it start. Skip names a machine that the others do not wait for. Wait

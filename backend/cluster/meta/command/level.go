@@ -83,8 +83,21 @@ var Since = map[string]Addition{
 	"events.observe":         {Level: 2},
 	"node.rebuild":           {Level: 2},
 
+	"failover.turn.commit":                          {Level: 3},
+	"failover.turn.step":                            {Level: 3, Optional: true},
+	"failover.turn.machines.off":                    {Level: 3, Optional: true},
+	"failover.turn.machines.disconnected":           {Level: 3, Optional: true},
+	"failover.begin.failover.machines.off":          {Level: 3},
+	"failover.begin.failover.machines.disconnected": {Level: 3},
+
 	"cluster.create.node.unawaited": {Level: 2, Optional: true},
 	"token.redeem.node.unawaited":   {Level: 2, Optional: true},
+
+	"backup_target.verified.partly": {Level: 3, Optional: true},
+
+	"node.reboot":                   {Level: 3},
+	"cluster.create.node.rebooting": {Level: 3, Optional: true},
+	"token.redeem.node.rebooting":   {Level: 3, Optional: true},
 }
 
 // Supported returns an error if the cluster's level is too low for a kind of command. It rises when all nodes have been

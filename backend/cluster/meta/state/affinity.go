@@ -27,6 +27,25 @@ func (x *tx) nodeDrain(c command.NodeDrain) (*model.Node, error) {
 	return &n.Node, put(x, &x.nodes, n)
 }
 
+func (x *tx) nodeReboot(c command.NodeReboot) (*model.Node, error) {
+	n, err := x.nodes.find(c.Node)
+	if err != nil {
+		return nil, err
+	}
+	x.object = "node " + n.ID.String() + " " + n.Name
+	if c.Done {
+		n.Rebooting = time.Time{}
+		return &n.Node, put(x, &x.nodes, n)
+	}
+	for _, o := range x.nodes.sorted() {
+		if o.ID != n.ID && !o.Rebooting.IsZero() && x.since(o.Rebooting) < model.RebootMost {
+			return nil, model.Errorf(model.Conflict, "node %s is being rebooted; reboot %s when %s is back", o.Name, n.Name, o.Name)
+		}
+	}
+	n.Rebooting = x.at
+	return &n.Node, put(x, &x.nodes, n)
+}
+
 // takes returns why a machine may not be placed on a node, or nil. room is the memory that the node can give to
 // machines, or zero if it is unknown.
 //

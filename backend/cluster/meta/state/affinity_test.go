@@ -195,3 +195,17 @@ func TestLimits(t *testing.T) {
 		t.Errorf("its limits are %+v, want %+v", got, want)
 	}
 }
+
+// One node reboots at a time, also if two people ask at the same moment. A node that never comes back does not keep the
+// others from rebooting for ever.
+func TestOneNodeReboots(t *testing.T) {
+	r := eventful(t)
+	r.ok(command.NodeReboot{Node: 1})
+	r.refused(model.Conflict, command.NodeReboot{Node: 2})
+	r.ok(command.NodeReboot{Node: 1}) // again, after its machines have left
+	r.ok(command.NodeReboot{Node: 1, Done: true})
+	r.ok(command.NodeReboot{Node: 2})
+	r.refused(model.Conflict, command.NodeReboot{Node: 3})
+	r.at = r.at.Add(model.RebootMost)
+	r.ok(command.NodeReboot{Node: 3})
+}

@@ -56,3 +56,35 @@ func TestApproval(t *testing.T) {
 		t.Errorf("after the approval the failover is %+v", f)
 	}
 }
+
+// The group shop needs the approval of a second person, and only an owner may change that. An administrator at north
+// must not be able to take its machines over alone.
+func TestAdministratorCannotAvoidTheApproval(t *testing.T) {
+	p := newPair(t, 1)
+	south, north := p.sites[0], p.sites[1]
+	north.upgrade()
+	g, err := south.store.View().Group(shop)
+	if err != nil {
+		t.Fatal(err)
+	}
+	g.Approval = true
+	south.by = model.Actor{User: "kim", UserID: owner, Role: model.Owner}
+	south.ok(command.GroupSet{Group: g})
+	south.by = model.System
+	p.meet()
+	north.ok(command.UserCreate{ID: 3, Name: "sam", Role: model.Admin, PasswordHash: secret("phc")})
+	north.by = model.Actor{User: "sam", UserID: 3, Role: model.Admin}
+	north.refused(model.Conflict, command.GroupDelete{Group: shop})
+
+	north.refused(model.Denied, command.PeerDelete{Peer: southID}) // the group would be gone with its rule
+	vm := g.Machines[0].VM
+	north.refused(model.Denied, command.ReplicaDelete{VM: vm})
+	north.refused(model.Conflict, command.VMClone{ID: vm, VM: vm, Name: "db"})
+	begin := command.FailoverBegin{Failover: model.Failover{
+		ID: 902, Kind: model.FailoverUnplanned, Name: "db", From: southID, To: northID, Accepted: "fire", By: "sam",
+		Machines: []model.FailoverMachine{{GroupMachine: model.GroupMachine{VM: vm, Name: "db", Stage: 1}}},
+	}}
+	if f := north.ok(begin).(model.Failover); !f.NeedsApproval() { //nolint:errcheck,forcetypeassert // each command has one type of result
+		t.Errorf("a single machine of the group is %s without an approval", f.State)
+	}
+}

@@ -88,7 +88,9 @@ func (x *tx) backupVerified(c command.BackupVerified) (*model.BackupTarget, erro
 		return nil, err
 	}
 	x.object = backupTargetObject(t.BackupTarget)
-	t.Verified, t.Damage = x.at, c.Damage
+	if t.Damage = c.Damage; !c.Partly {
+		t.Verified = x.at
+	}
 	if len(t.Damage) > model.MaxProblem {
 		t.Damage = strings.ToValidUTF8(t.Damage[:model.MaxProblem], "")
 	}

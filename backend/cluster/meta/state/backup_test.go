@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"drystone.example/drystone/backend/cluster/meta/command"
 	"drystone.example/drystone/backend/model"
@@ -37,6 +38,15 @@ func TestBackupTargetKeys(t *testing.T) {
 	if !bytes.Contains(encode(t, r.store), []byte("canary-2")) {
 		t.Error("a snapshot of the record has not got the recovery key")
 	}
+	stolen := target(50, "cloud", "ab")
+	stolen.Target.AccessKey, stolen.SecretKey = "lee", secret("canary-3")
+	r.ok(stolen)
+	if kept, err = r.store.View().BackupTarget(50); err != nil || kept.AccessKey != "lee" || kept.SecretKey.Reveal() != "canary-3" {
+		t.Errorf("the access key is not replaced: %v", err)
+	}
+	if bytes.Contains(encode(t, r.store), []byte("canary-1")) {
+		t.Error("the record still has the old secret")
+	}
 	refuse(t, r, []refusal{
 		{"a name that is taken", target(51, "cloud", "cd"), model.Conflict},
 		{"the same backups twice", target(51, "other", "ab"), model.Conflict},
@@ -55,6 +65,12 @@ func TestBackupVerified(t *testing.T) {
 		if got, err := r.store.View().BackupTarget(50); err != nil || got.Damage != damage || got.Verified.IsZero() {
 			t.Errorf("after a verification it is %+v, %v", got, err)
 		}
+	}
+	was, _ := r.store.View().BackupTarget(50)
+	r.at = r.at.Add(time.Hour)
+	r.ok(command.BackupVerified{Target: 50, Damage: "data is missing", Partly: true})
+	if got, err := r.store.View().BackupTarget(50); err != nil || got.Damage == "" || !got.Verified.Equal(was.Verified) {
+		t.Errorf("damage that was found without a verification: %+v, %v", got, err)
 	}
 	r.ok(command.BackupDelete{Target: 50, Machine: "web", Backup: "monday"})
 	rows, err := r.store.View().Audit(t.Context(), 0, 100)

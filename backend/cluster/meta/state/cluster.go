@@ -93,6 +93,8 @@ func (x *tx) addNode(n nodeRow) (model.Node, error) {
 func (x *tx) tokenCreate(c command.TokenCreate) (*model.JoinToken, error) {
 	t := c.Token
 	switch {
+	case !t.ForPeer && x.actor.UserID != 0 && x.actor.Role != model.Owner && x.level() >= levelCorrected:
+		return nil, model.Errorf(model.Denied, "only an owner can let servers join, because root on a node has the rights of an owner")
 	case t.ID == "" || len(t.ID) > 64 || len(t.SecretHash) != 64:
 		return nil, model.Errorf(model.Invalid, "a token needs an identifier and the digest of its secret")
 	case t.Uses < 1 || t.Uses > 1000:
@@ -235,6 +237,9 @@ func (x *tx) nodeRemove(c command.NodeRemove) (*model.Node, error) {
 		return nil, err
 	}
 	drop(x, &x.nodes, n.ID)
+	if x.level() >= levelCorrected {
+		drop(x, &x.conditions, AwayKey(n.ID)) // it is not back
+	}
 	if err := errors.Join(x.keyIsDue(), x.levelIsDue()); err != nil {
 		return nil, err
 	}

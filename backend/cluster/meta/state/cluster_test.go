@@ -59,6 +59,26 @@ func TestClusterCreate(t *testing.T) {
 	refuse(t, r, []refusal{{"a second time", clusterCreate(), model.Conflict}})
 }
 
+// Root on a node has the rights of an owner, so an administrator must not let a server join.
+func TestOnlyOwnersLetServersJoin(t *testing.T) {
+	r := small(t)
+	r.ok(command.UserCreate{ID: 3, Name: "sam", Role: model.Admin, PasswordHash: secret("phc")})
+	sam := model.Actor{User: "sam", UserID: 3, Role: model.Admin}
+	r.by = sam
+	r.ok(command.TokenCreate{Token: token("old", 1)}) // nodes of the older release apply the command too
+	r.by = model.System
+	r.upgrade()
+	r.by = sam
+	r.refused(model.Denied, command.TokenCreate{Token: token("join", 1)})
+	pairs := token("pair", 1)
+	pairs.ForPeer = true
+	r.ok(command.TokenCreate{Token: pairs})
+	r.by = model.Actor{User: "kim", UserID: owner, Role: model.Owner}
+	r.ok(command.TokenCreate{Token: token("join", 1)})
+	r.by = model.Actor{User: "root", Role: model.Owner} // on a node
+	r.ok(command.TokenCreate{Token: token("root", 1)})
+}
+
 func TestTokens(t *testing.T) {
 	r := small(t)
 	r.ok(command.TokenCreate{Token: token("two", 2)})

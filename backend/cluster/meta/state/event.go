@@ -42,7 +42,7 @@ func (x *tx) event(e model.Event) error {
 	e.Time = x.at
 	if e.Since.IsZero() { // an event with Since ends a condition and is never merged
 		if last, again := x.repeated(e); again {
-			if x.at.Sub(last.Time) < onceFor {
+			if x.since(last.Time) < onceFor {
 				return nil
 			}
 			e.Times, e.Since = max(last.Times, 1)+1, last.Since
@@ -63,10 +63,18 @@ func (x *tx) event(e model.Event) error {
 	return put(x, &x.events, e)
 }
 
+// since returns how long ago a time was. A later time comes from a leader whose clock was ahead: the difference counts.
+func (x *tx) since(t time.Time) time.Duration {
+	if x.level() < levelCorrected {
+		return x.at.Sub(t)
+	}
+	return x.at.Sub(t).Abs()
+}
+
 // repeated finds an earlier event that this one repeats.
 func (x *tx) repeated(e model.Event) (last model.Event, found bool) {
 	for _, o := range x.events.rows.all() {
-		if o.Kind == e.Kind && x.at.Sub(o.Time) < joinFor && o.ID > last.ID && e.Repeats(o) {
+		if o.Kind == e.Kind && x.since(o.Time) < joinFor && o.ID > last.ID && e.Repeats(o) {
 			last, found = o, true
 		}
 	}
@@ -86,7 +94,7 @@ func (x *tx) forgetEvents(machines bool) {
 	}
 }
 
-// maxConditions bounds the conditions at one time. Further ones are not recorded.
+// maxConditions bounds the conditions at one time. Further ones are not recorded, except for lost nodes.
 const maxConditions = 1000
 
 func (x *tx) observe(c command.Observe) error {
@@ -106,7 +114,8 @@ func (x *tx) observe(c command.Observe) error {
 		}
 	}
 	for _, cond := range c.Begun {
-		if _, there := x.conditions.get(cond.Key); there || x.conditions.rows.len() >= maxConditions {
+		full := x.conditions.rows.len() >= maxConditions && (cond.Event.Kind != model.EventNodeLost || x.level() < levelCorrected)
+		if _, there := x.conditions.get(cond.Key); there || full {
 			continue
 		}
 		if cond.Key == "" || len(cond.Key) > 200 || cond.Event.Kind.Ending() == "" {

@@ -15,9 +15,7 @@ import (
 func eventful(t *testing.T) *record {
 	t.Helper()
 	r := small(t)
-	for i := model.NodeID(1); i <= 3; i++ {
-		r.ok(command.NodeUpdate{Node: i, Level: model.Level})
-	}
+	r.upgrade()
 	r.ok(volume(1, "web-0"))
 	r.by = model.Actor{User: "kim", UserID: owner, Role: model.Owner}
 	r.ok(machine(5, "web", 1))
@@ -256,5 +254,58 @@ func TestNodeRebuild(t *testing.T) {
 	r.ok(command.Observe{Ended: []string{AwayKey(2)}})
 	if patience() == 0 {
 		t.Error("it is back, and will not be waited for the next time")
+	}
+}
+
+// A leader whose clock was two months ahead has reported that node 2 was lost. In the weeks after that, leaders have
+// the right clock. Each loss of node 2 must still be reported.
+func TestEventsAfterAWrongClock(t *testing.T) {
+	r := eventful(t)
+	r.by = model.System
+	lost := model.Condition{Key: AwayKey(2), Event: model.Event{Kind: model.EventNodeLost, Node: subject(model.NodeID(2), "n2")}}
+	right := r.at
+	r.at = right.AddDate(0, 2, 0)
+	r.ok(command.Observe{Begun: []model.Condition{lost}})
+	r.ok(command.Observe{Ended: []string{lost.Key}})
+	before := len(r.store.View().Events())
+	for day := 1; day <= 30; day++ {
+		r.at = right.AddDate(0, 0, day)
+		r.ok(command.Observe{Begun: []model.Condition{lost}})
+		r.at = r.at.Add(time.Hour)
+		r.ok(command.Observe{Ended: []string{lost.Key}})
+	}
+	reported := 0
+	for _, e := range r.store.View().Events()[before:] {
+		if e.Kind == model.EventNodeLost {
+			reported += max(1, e.Times)
+		}
+	}
+	if reported < 30 {
+		t.Errorf("the node was lost on 30 days, and %d losses are in the list of events", reported)
+	}
+}
+
+// The peer of a cluster with a thousand machines is lost, so a thousand machines have the alarm copy_late. Then a node
+// is lost. Its loss must be in the list of events, and an operator must be able to have its data rebuilt.
+func TestManyAlarmsHideNoLostNode(t *testing.T) {
+	r := eventful(t)
+	r.by = model.System
+	for i := range 20 { // in several commands, as the alarms settle
+		var cmd command.Observe
+		for j := range 50 {
+			key := fmt.Sprintf("alarm copy_late vm %d", 50*i+j)
+			cmd.Begun = append(cmd.Begun, model.Condition{Key: key, Event: model.Event{Kind: model.EventAlarmRaised, Text: key}})
+		}
+		r.ok(cmd)
+	}
+	lost := model.Condition{Key: AwayKey(2), Event: model.Event{Kind: model.EventNodeLost, Node: subject(model.NodeID(2), "n2")}}
+	r.ok(command.Observe{Begun: []model.Condition{lost}})
+	events := r.store.View().Events()
+	if last := events[len(events)-1]; last.Kind != model.EventNodeLost {
+		t.Errorf("the node is lost, and the last event is %s", last.Kind)
+	}
+	r.by = model.Actor{User: "kim", UserID: owner, Role: model.Owner}
+	if out := r.do(command.NodeRebuild{Node: 2}); out.Err != nil {
+		t.Errorf("an operator wants to rebuild the data of the lost node: %v", out.Err)
 	}
 }

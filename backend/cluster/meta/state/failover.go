@@ -83,6 +83,11 @@ func (t *tables) pinnedByFailover(s model.Snapshot) error {
 
 func (x *tx) failoverBegin(c command.FailoverBegin) (*model.Failover, error) {
 	f := c.Failover
+	if x.level() >= levelCorrected { // the other cluster may have chosen the name, which messages put into commands
+		if err := model.ValidateName("failover", f.Name); err != nil {
+			return nil, err
+		}
+	}
 	x.object = failoverObject(f)
 	for _, was := range x.failovers.sorted() {
 		if was.ID == f.ID || f.Key != "" && was.Key == f.Key {
@@ -109,13 +114,17 @@ func (x *tx) failoverBegin(c command.FailoverBegin) (*model.Failover, error) {
 	if f.State, err = firstState(f, cluster.ID); err != nil {
 		return nil, err
 	}
-	if g, _ := x.groups.get(f.Group); g.Approval && f.State == model.FailoverTaking {
-		f.State = model.FailoverWaiting
-	}
 	if f.Machines, err = x.whoMoves(f); err != nil {
 		return nil, err
 	}
-	for _, m := range f.Machines {
+	if f.State == model.FailoverTaking && x.needsApproval(f) {
+		f.State = model.FailoverWaiting
+	}
+	for i, m := range f.Machines {
+		at := slices.IndexFunc(c.Failover.Machines, func(o model.FailoverMachine) bool { return o.VM == m.VM })
+		if at >= 0 && f.Kind == model.FailoverUnplanned && f.To == cluster.ID {
+			f.Machines[i].Off, f.Machines[i].Disconnected = c.Failover.Machines[at].Off, c.Failover.Machines[at].Disconnected
+		}
 		if err := x.notMovingYet(f, m); err != nil {
 			return nil, err
 		}
@@ -135,6 +144,20 @@ func (x *tx) failoverBegin(c command.FailoverBegin) (*model.Failover, error) {
 	f.Problem = ""
 	x.forgetFailovers()
 	return &f, put(x, &x.failovers, f)
+}
+
+// needsApproval reports whether a second person must approve an unplanned failover: that of a group with this rule, or of
+// one of its machines.
+func (x *tx) needsApproval(f model.Failover) bool {
+	if g, _ := x.groups.get(f.Group); f.Group != 0 || x.level() < levelCorrected {
+		return g.Approval
+	}
+	return slices.ContainsFunc(f.Machines, func(m model.FailoverMachine) bool { return x.approvalFor(m.VM) })
+}
+
+// approvalFor reports whether a machine belongs to a group whose unplanned failovers need an approval.
+func (t *tables) approvalFor(id model.VMID) bool {
+	return slices.ContainsFunc(t.groups.sorted(), func(g model.Group) bool { return g.Approval && g.Has(id) })
 }
 
 // endTests ends the rehearsals of machines that now fail over for real. For a new rehearsal it does two checks instead:
@@ -328,14 +351,15 @@ func (x *tx) forgetFailovers() {
 }
 
 // endByHand ends this cluster's half of a failover when an operator decides about its machines one by one. That happens
-// in two cases: the other cluster is lost and cannot finish the failover, or the source has taken its machines back by
-// hand and this cluster gives them up.
+// if the other cluster is lost and cannot finish the failover, or if this cluster has the machines from the failover and
+// must give them up, to the source or to a third cluster.
 func (x *tx) endByHand(vm model.VM) error {
 	f, is := x.failoverOf(vm.ID)
 	if !is {
 		return nil
 	}
-	if f.State != model.FailoverGiven && vm.TakenBy != f.From {
+	self, _ := x.cluster.get(clusterKey)
+	if f.State != model.FailoverGiven && vm.TakenBy != f.From && (f.To != self.ID || x.level() < levelCorrected) {
 		return failingOver(f, f.Name)
 	}
 	return x.recordFailoverState(&f, model.FailoverUndone)

@@ -47,6 +47,9 @@ func newPair(t *testing.T, seed uint64) *pair {
 	for i, id := range []model.ClusterID{southID, northID} {
 		first := clusterCreate()
 		first.ID = id
+		if seed%2 == 0 { // the others have nodes of an older release
+			first.Node.Level = model.Level
+		}
 		p.sites[i] = &site{record: smallOf(t, first), id: id, data: map[model.VMID]int{}, then: map[model.SnapshotID]int{}}
 		p.sites[i].ok(command.ScheduleSet{Schedules: []model.Schedule{hourly(5, "hourly")}})
 	}
@@ -611,4 +614,37 @@ func TestStartIsSteered(t *testing.T) {
 	north.ok(command.FailoverTurn{Failover: 900, From: model.FailoverStarting, To: model.FailoverTrial})
 	hold.From, hold.To = model.FailoverTrial, model.FailoverTrial
 	north.refused(model.Conflict, hold)
+}
+
+// To start machines from older snapshots, the pool needs room for the newer data. If there is none, an operator can call
+// off the switch, or an unplanned failover whose copies are not machines yet.
+func TestFailoverWithoutRoomHasAWayBack(t *testing.T) {
+	p := newPair(t, 2)
+	north := p.sites[1]
+	for range 20 { // a transfer may fail
+		p.send(p.sites[0], north, 1)
+		p.send(p.sites[0], north, 2)
+	}
+	begin := command.FailoverBegin{Failover: model.Failover{
+		ID: 900, Kind: model.FailoverUnplanned, Group: shop, Name: "shop", From: southID, To: northID, Accepted: "fire",
+	}}
+	north.ok(begin)
+	north.ok(command.FailoverTurn{Failover: 900, From: model.FailoverTaking, To: model.FailoverCalledOff})
+	begin.Failover.ID = 901
+	north.ok(begin)
+	p.turn(north, north.half(), model.FailoverStarting)
+	p.tend(north)
+	other := command.FailoverTurn{Failover: 901, From: model.FailoverStarting, To: model.FailoverSwitching, Machines: slices.Clone(north.half().Machines)}
+	other.Machines[0].Next = north.store.View().Points(north.vm(1))[0].ID()
+	north.ok(other)
+	on := command.VMPower{VM: 1, Power: model.PowerOn, Node: 1}
+	north.refused(model.Conflict, on)
+	late := command.FailoverTurn{Failover: 901, From: model.FailoverSwitching, To: model.FailoverStarting, Step: len(north.half().Steps)}
+	north.ok(command.FailoverTurn{Failover: 901, From: model.FailoverSwitching, To: model.FailoverStarting})
+	north.ok(on)
+	if f := north.half(); f.Machines[0].Next != 0 || f.Machines[0].Point != 0 {
+		t.Errorf("the machine still changes to another snapshot: %+v", f.Machines[0])
+	}
+	north.ok(other)
+	north.refused(model.Conflict, late) // its work was done for the first choice
 }

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -12,11 +13,8 @@ import (
 // record. found has what the proposer of the command knows about the machines.
 type turn func(x *tx, f *model.Failover, found []model.FailoverMachine) error
 
-// Limits for the states of the other half, which a peer reports. Real halves have fewer states with shorter names.
-const (
-	maxSteps = 16
-	maxState = 32
-)
+// maxState is the maximum length of the name of a state that a peer reports. The real names are shorter.
+const maxState = 32
 
 type states struct{ from, to model.FailoverState }
 
@@ -35,13 +33,15 @@ var turns = map[states]turn{
 	{model.FailoverWaiting, model.FailoverTaking}:       takeOver,
 	{model.FailoverTaking, model.FailoverStarting}:      promoteAll,
 	{model.FailoverTaking, model.FailoverUndone}:        returnAtOnce,
+	{model.FailoverTaking, model.FailoverCalledOff}:     neverTaken,
 	{model.FailoverStarting, model.FailoverTrial}:       nothingMore,
 	{model.FailoverStarting, model.FailoverProtecting}:  protectAll,
 	{model.FailoverTrial, model.FailoverProtecting}:     protectAll,
 	{model.FailoverProtecting, model.FailoverDone}:      nothingMore,
 	{model.FailoverProtecting, model.FailoverReturning}: undecided,
-	{model.FailoverStarting, model.FailoverReturning}:   nothingMore,
-	{model.FailoverTrial, model.FailoverReturning}:      nothingMore,
+	{model.FailoverStarting, model.FailoverReturning}:   noteStarted,
+	{model.FailoverReturning, model.FailoverStarting}:   stayHere,
+	{model.FailoverTrial, model.FailoverReturning}:      noteStarted,
 	{model.FailoverStarting, model.FailoverSwitching}:   chooseOthers,
 	{model.FailoverTrial, model.FailoverSwitching}:      chooseOthers,
 	{model.FailoverSwitching, model.FailoverStarting}:   switchAll,
@@ -59,16 +59,16 @@ func (x *tx) failoverTurn(c command.FailoverTurn) (*model.Failover, error) {
 	}
 	x.object = failoverObject(f)
 	f.Machines = slices.Clone(f.Machines)
-	if f.State != c.From {
+	if f.State != c.From || c.Step != 0 && c.Step != len(f.Steps) {
 		return &f, model.Errorf(model.Conflict, "the failover of %s is now in the state %s", f.Name, f.State)
 	}
-	if len(c.Other) > maxSteps || slices.ContainsFunc(c.Other, func(s model.FailoverStep) bool { return len(s.State) > maxState }) {
+	if len(c.Other) > model.MaxSteps || slices.ContainsFunc(c.Other, func(s model.FailoverStep) bool { return len(s.State) > maxState }) {
 		return nil, model.Errorf(model.Invalid, "the other cluster has reported too many states of the failover, or a state with too long a name")
 	}
 	if len(c.Other) > 0 {
 		f.Other = c.Other
 	}
-	f.Decided = f.Decided || c.Decided
+	f.Decided, f.Commit = f.Decided || c.Decided, f.Commit || c.Commit
 	if c.Hold != nil || c.Skip != 0 || c.Wait != 0 {
 		return x.steerStart(f, c)
 	}
@@ -142,6 +142,43 @@ func undecided(x *tx, f *model.Failover, _ []model.FailoverMachine) error {
 	})
 	if f.Decided || !ran {
 		return model.Errorf(model.Conflict, "the failover of %s is committed", f.Name)
+	}
+	return nil
+}
+
+// neverTaken calls an unplanned failover off before the copies have become machines. The source does not know of it yet.
+func neverTaken(x *tx, f *model.Failover, _ []model.FailoverMachine) error {
+	if f.Kind != model.FailoverUnplanned || x.level() < levelCorrected {
+		return model.Errorf(model.Conflict, "a failover in the state %s cannot change to the state %s", f.State, model.FailoverCalledOff)
+	}
+	return nil
+}
+
+// stayHere calls off the return of the machines to the source, or their switch to other snapshots. They start here again
+// with their present data.
+func stayHere(x *tx, f *model.Failover, _ []model.FailoverMachine) error {
+	if x.level() < levelCorrected {
+		return model.Errorf(model.Conflict, "a failover in the state %s cannot change to the state %s", f.State, model.FailoverStarting)
+	}
+	for i, m := range f.Machines {
+		vm, err := x.vms.find(m.VM)
+		if err != nil {
+			return err
+		}
+		if err := x.notTaken(vm); err != nil {
+			return err
+		}
+		f.Machines[i].Next = 0
+	}
+	f.Commit = false // an operator decides again
+	return nil
+}
+
+// noteStarted notes which machines an operator has started, so that they start again if the next step shuts them down.
+func noteStarted(x *tx, f *model.Failover, _ []model.FailoverMachine) error {
+	for i := range f.Machines {
+		vm, _ := x.vms.get(f.Machines[i].VM)
+		f.Machines[i].Off = f.Machines[i].Off && vm.Power != model.PowerOn
 	}
 	return nil
 }
@@ -273,7 +310,7 @@ func followAll(x *tx, f *model.Failover, found []model.FailoverMachine) error {
 		if vm.Split != "" && !f.Decided {
 			return model.Errorf(model.Conflict, "both clusters ran the machine %q; choose which data to keep with: drystone dr resolve", vm.Name)
 		}
-		if _, err := x.follow(vm, f.To, m.On); err != nil {
+		if _, err := x.follow(vm, f.To, m.On, m.Schedule); err != nil {
 			return err
 		}
 	}
@@ -311,8 +348,12 @@ func takeBack(x *tx, f *model.Failover, found []model.FailoverMachine) error {
 // protectAgain restarts the schedule of a machine and the copies to a peer. The peer already has the
 // snapshot with which the machine moved.
 func (x *tx) protectAgain(m model.FailoverMachine, peer model.ClusterID) error {
-	if _, there := x.schedules.get(m.Schedule); !there {
-		return nil // the schedule was deleted meanwhile; the machine is shown as unprotected
+	if _, there := x.schedules.get(m.Schedule); !there { // it was deleted meanwhile
+		all := x.schedules.sorted()
+		if len(all) == 0 || x.level() < levelCorrected {
+			return nil // the machine is shown as unprotected
+		}
+		m.Schedule = all[0].ID
 	}
 	p := model.Protection{VM: m.VM, Schedule: m.Schedule, Last: x.at, Peer: peer, Since: x.at, Sent: m.Snapshot, SentOf: m.Taken}
 	if _, there := x.targets.get(m.Backup); there {
@@ -394,6 +435,7 @@ func (x *tx) promote(m model.FailoverMachine) error {
 	}
 	for i, n := range m.Networks {
 		vm.NICs[i].Network = n
+		vm.NICs[i].Disconnected = vm.NICs[i].Disconnected || m.Disconnected
 	}
 	if _, seeded := x.seeds.get(vm.ID); seeded {
 		vm.Seed = x.index
@@ -452,6 +494,12 @@ func protectAll(x *tx, f *model.Failover, _ []model.FailoverMachine) error {
 		if _, there := x.vms.get(m.VM); !there {
 			continue // the machine was deleted in the trial
 		}
+		if p, is := x.protections.get(m.VM); is && x.level() >= levelCorrected { // an operator has set it in the trial
+			if p.Peer != 0 && p.Peer != f.From {
+				continue
+			}
+			m.Schedule, m.Backup = p.Schedule, cmp.Or(p.Backups.Target, m.Backup)
+		}
 		if err := x.protectAgain(m, f.From); err != nil {
 			return err
 		}
@@ -477,7 +525,7 @@ func giveBack(x *tx, f *model.Failover, found []model.FailoverMachine) error {
 		vm.Term++
 		m.Term = vm.Term
 		drop(x, &x.protections, vm.ID)
-		if _, err := x.follow(vm, f.From, m.On); err != nil {
+		if _, err := x.follow(vm, f.From, m.On, m.Schedule); err != nil {
 			return err
 		}
 	}
@@ -507,6 +555,9 @@ func chooseOthers(x *tx, f *model.Failover, found []model.FailoverMachine) error
 	if len(found) != len(f.Machines) {
 		return model.Errorf(model.Invalid, "the command names no snapshot to switch to")
 	}
+	if err := noteStarted(x, f, nil); err != nil {
+		return err
+	}
 	view, chosen := View{tables: x.tables}, 0
 	for i := range f.Machines {
 		m := &f.Machines[i]
@@ -533,6 +584,9 @@ func chooseOthers(x *tx, f *model.Failover, found []model.FailoverMachine) error
 
 // switchAll reverts the machines to the chosen snapshots. Their newer data is kept in separate machines.
 func switchAll(x *tx, f *model.Failover, found []model.FailoverMachine) error {
+	if len(found) == 0 && x.level() >= levelCorrected { // an operator has called it off
+		return stayHere(x, f, nil)
+	}
 	if len(found) != len(f.Machines) {
 		return model.Errorf(model.Invalid, "the command does not name the machines that keep the newer data")
 	}

@@ -26,6 +26,7 @@ var handlers = byKind(
 	on((*tx).nodeOffers),
 	on((*tx).nodeDrain),
 	on((*tx).nodeRebuild),
+	on((*tx).nodeReboot),
 	on((*tx).nodeRemove),
 
 	on((*tx).userCreate),

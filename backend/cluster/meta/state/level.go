@@ -10,6 +10,10 @@ import (
 // command that needs a higher level can only come after the command that raised the level. In a snapshot,
 // the head names the level. So a daemon with too low a level stops there, before it reads anything unknown.
 
+// levelCorrected is the lowest level of the cluster in which some commands have a corrected effect. Below it, nodes of older
+// releases apply the same commands, and must get the same record.
+const levelCorrected = 3
+
 // level returns the cluster's level, or zero before its first command.
 func (t tables) level() int {
 	row, _ := t.cluster.get(clusterKey)

@@ -19,9 +19,19 @@ import (
 	"drystone.example/drystone/backend/model"
 )
 
-// released is the level of the newest release, cd14e82. The shape of a higher level may change until its
+// released is the level of the newest release, a2f9903. The shape of a higher level may change until its
 // release, and is written again with -update.
-const released = 1
+const released = 2
+
+// upgrade gives the cluster this program's level.
+func (r *record) upgrade() {
+	by := r.by
+	r.by = model.System
+	for _, n := range r.store.View().Nodes() {
+		r.ok(command.NodeUpdate{Node: n.ID, Level: model.Level})
+	}
+	r.by = by
+}
 
 // The cluster's level is the lowest level of its members. It never decreases, and a new node must have it.
 func TestClusterLevel(t *testing.T) {

@@ -30,12 +30,25 @@ func (v *View) Moments(vm model.VM) (list []model.Moment) {
 		list[i].Missing = v.missing(list[i], volumes)
 	}
 	list = slices.DeleteFunc(list, func(m model.Moment) bool { return m.Snapshots[0].Group == 0 && len(m.Missing) > 0 })
-	slices.SortStableFunc(list, func(a, b model.Moment) int { return a.Created.Compare(b.Created) })
+	slices.SortStableFunc(list, byAge)
 	return list
 }
 
-// NewestMoment returns the newest moment with snapshots of all volumes of a machine, or false. The epochs
-// decide which one is the newest, because the times come from the clocks of several leaders.
+// byAge compares two moments by the epochs of a volume that both have. Their times come from the clocks of several
+// leaders. They decide only if no volume is in both, because its snapshots were deleted one by one.
+func byAge(a, b model.Moment) int {
+	for _, s := range a.Snapshots {
+		for _, o := range b.Snapshots {
+			if s.Volume == o.Volume {
+				return cmp.Compare(s.Epoch, o.Epoch)
+			}
+		}
+	}
+	return a.Created.Compare(b.Created)
+}
+
+// NewestMoment returns the newest moment with snapshots of all volumes of a machine, or false. All nodes must find
+// the same one, because commands rely on it.
 func (v *View) NewestMoment(vm model.VM) (newest model.Moment, found bool) {
 	for _, m := range v.Moments(vm) {
 		whole := len(m.Missing) == 0 && len(m.Snapshots) == len(vm.Volumes())
@@ -65,17 +78,18 @@ func (v *View) Point(vm model.VM, id model.SnapshotID) (model.Moment, error) {
 }
 
 // LastScheduled returns when the newest scheduled snapshot of a machine was made, or zero.
-func (v *View) LastScheduled(vm model.VM) (newest time.Time) {
+func (v *View) LastScheduled(vm model.VM) time.Time {
 	volumes := vm.Volumes()
 	if len(volumes) == 0 {
-		return newest
+		return time.Time{}
 	}
+	var newest model.Snapshot
 	for _, s := range v.snapshots.group(uint64(volumes[0])) { // a scheduled snapshot includes all volumes
-		if !s.Due.IsZero() && s.Created.After(newest) {
-			newest = s.Created
+		if !s.Due.IsZero() && s.Epoch > newest.Epoch {
+			newest = s
 		}
 	}
-	return newest
+	return newest.Created
 }
 
 // missing returns the volumes that existed at a moment and have no snapshot in it.

@@ -81,6 +81,23 @@ func TestVolumeMove(t *testing.T) {
 	}
 }
 
+// TouchVolume raises the revision of a record and changes nothing else, also during a move.
+func TestTouchVolume(t *testing.T) {
+	r := small(t)
+	r.ok(volume(1, "data"))
+	for _, moving := range []bool{false, true} {
+		if moving {
+			r.ok(r.moves(model.Move{From: 11, To: 31}))
+		}
+		want := r.volume(1)
+		want.Revision++
+		r.ok(command.TouchVolume(r.volume(1)))
+		if diff := cmp.Diff(want, r.volume(1)); diff != "" {
+			t.Error(diff)
+		}
+	}
+}
+
 // A disk can be removed when it is being drained and has no data.
 func TestDiskDrainAndRemove(t *testing.T) {
 	r := small(t)

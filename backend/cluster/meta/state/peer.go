@@ -103,6 +103,9 @@ func (x *tx) peerDelete(c command.PeerDelete) (*model.Peer, error) {
 	}
 	for _, g := range x.groups.sorted() {
 		if g.Owner == p.ID || g.Peer == p.ID {
+			if err := x.ownersOnly(g.Approval); err != nil && x.level() >= levelCorrected {
+				return nil, err
+			}
 			drop(x, &x.groups, g.ID)
 		}
 	}

@@ -161,7 +161,28 @@ func (x *tx) replicaPublish(c command.ReplicaPublish) error {
 	if err := x.seedReplica(r.VM, c.Seed); err != nil {
 		return err
 	}
+	if x.level() >= levelCorrected {
+		if err := x.forgetRemoved(&r); err != nil {
+			return err
+		}
+	}
 	return put(x, &x.replicas, r)
+}
+
+// forgetRemoved deletes volumes of a copy that the machine no longer has and that have no snapshot. Nothing can read their
+// data any more.
+func (x *tx) forgetRemoved(r *model.Replica) error {
+	var left []model.ReplicaVolume
+	for _, one := range r.Volumes {
+		v, there := x.volumes.get(one.Volume)
+		if !there || v.Holder != 0 && !v.Purpose.GivesWay() || slices.Contains(r.Machine.Volumes(), v.ID) || len(x.snapshots.group(uint64(v.ID))) > 0 {
+			left = append(left, one)
+		} else if err := x.forgetVolume(v); err != nil {
+			return err
+		}
+	}
+	r.Volumes = left
+	return nil
 }
 
 // nameInCopy returns the name for a received snapshot. It is the name at the peer. If the copy still has
@@ -238,6 +259,9 @@ func (x *tx) replicaDelete(c command.ReplicaDelete) (*model.Replica, error) {
 	x.object = replicaObject(r)
 	if f, is := x.failoverOf(r.VM); is && f.State != model.FailoverProtecting {
 		return nil, failingOver(f, r.Name)
+	}
+	if err := x.ownersOnly(x.approvalFor(r.VM)); err != nil && x.level() >= levelCorrected {
+		return nil, err
 	}
 	drop(x, &x.replicas, r.VM)
 	if _, runs := x.vms.get(r.VM); !runs {

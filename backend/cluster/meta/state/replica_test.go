@@ -253,3 +253,55 @@ func TestVMTaken(t *testing.T) {
 		t.Errorf("the volumes are %+v", rep.Volumes)
 	}
 }
+
+// A machine is taken over by hand from the last one of its Moments. One of them was made while the clock of a leader of the
+// other cluster was ahead.
+func TestMomentsAfterAWrongClock(t *testing.T) {
+	r := copied(t)
+	old := r.publish(100, "auto-2026-03-01-1200")
+	old.Taken, old.Due = noon.AddDate(0, 2, 0), noon.AddDate(0, 2, 0) // the wrong clock
+	r.ok(old)
+	for day := 1; day <= 30; day++ {
+		next := r.publish(model.SnapshotID(100+day), "auto-"+noon.AddDate(0, 0, day).Format("2006-01-02-1504"))
+		next.Taken, next.Due = noon.AddDate(0, 0, day), noon.AddDate(0, 0, day)
+		r.ok(next)
+	}
+	view := r.store.View()
+	rep, _ := view.Replica(70)
+	all := view.Moments(rep.Machine)
+	newest, _ := view.NewestMoment(rep.Machine)
+	if chosen := all[len(all)-1]; chosen.ID() != newest.ID() {
+		t.Errorf("a takeover starts from the snapshot %s, which arrived before %d others; the newest is %s", chosen.Name, len(all)-1, newest.Name)
+	}
+}
+
+// A machine at the other cluster had a second disk for a while. The copy here has received snapshots without that disk
+// since, and retention has deleted all snapshots that show it. Nothing can read its data any more, so its space must
+// come back.
+func TestRemovedDiskLeavesTheCopy(t *testing.T) {
+	r := copied(t)
+	r.upgrade()
+	r.ok(volume(2, "copy-2"))
+	r.ok(command.ReplicaSet{VM: 70, Peer: 60, Name: "db", Volumes: []model.ReplicaVolume{{Of: 72, Volume: 2}}})
+	r.hold(2, model.ForReplica)
+	two := r.publish(100, "with")
+	v := r.volume(2)
+	two.Group = 100
+	two.Machine.Disks = append(two.Machine.Disks, model.VMDisk{Volume: 72})
+	two.Cuts = append(two.Cuts, command.ReplicaCut{Size: 1 << 30, SnapshotCut: command.SnapshotCut{
+		ID: 101, Volume: 2, Holder: 1, Generation: v.Generation, Revision: v.Revision,
+	}})
+	r.ok(two)
+	r.ok(r.publish(102, "without"))
+	v = r.volume(2)
+	r.ok(command.VolumeRelease{Volume: 2, Node: 1, Generation: v.Generation})
+	r.ok(command.SnapshotDelete{Snapshot: 100, With: []model.SnapshotID{101}}) // retention
+	r.ok(r.publish(103, "later"))
+	view := r.store.View()
+	if _, err := view.Volume(2); model.CodeOf(err) != model.NotFound {
+		t.Errorf("the copy of the removed disk is still there: %v", err)
+	}
+	if rep, err := view.Replica(70); err != nil || len(rep.Volumes) != len(rep.Machine.Disks) {
+		t.Errorf("the copy has %d volumes for %d disks, %v", len(rep.Volumes), len(rep.Machine.Disks), err)
+	}
+}

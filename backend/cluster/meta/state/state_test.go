@@ -66,7 +66,9 @@ func smallOf(t *testing.T, first command.ClusterCreate) *record {
 	for i := model.NodeID(2); i <= 3; i++ {
 		id := fmt.Sprintf("token%d", i)
 		r.ok(command.TokenCreate{Token: token(id, 1)})
-		r.ok(command.TokenRedeem{Token: id, SecretHash: hashA, KeyHash: keyHash(i), Node: node(i)})
+		n := node(i)
+		n.Level = first.Node.Level
+		r.ok(command.TokenRedeem{Token: id, SecretHash: hashA, KeyHash: keyHash(i), Node: n})
 	}
 	for i := model.NodeID(1); i <= 3; i++ {
 		for j := model.NodeID(1); j <= 2; j++ {

@@ -19,7 +19,7 @@ func (x *tx) vmTaken(c command.VMTaken) (*model.VM, error) {
 		return nil, err
 	}
 	x.object = vmObject(vm)
-	if vm.Term >= c.Term || vm.TakenBy != 0 {
+	if vm.TakenBy != 0 || !x.givesWay(vm, c.By, c.Term) {
 		return &vm, nil
 	}
 	if _, err := x.peers.find(c.By); err != nil {
@@ -33,6 +33,22 @@ func (x *tx) vmTaken(c command.VMTaken) (*model.VM, error) {
 	vm.TakenBy, vm.Term, vm.Power, vm.Home = c.By, c.Term, model.PowerOff, 0
 	drop(x, &x.protections, vm.ID) // the other cluster protects its machine
 	return &vm, put(x, &x.vms, vm)
+}
+
+// givesWay reports whether a machine of this cluster stops because a peer has it too. The higher term wins. Two clusters
+// can have the same term, for example if one of them has restored the machine from a backup, or if both have taken it
+// over from a third one. Then the lower cluster identifier gives way, so that both clusters come to the same decision.
+func (t tables) givesWay(vm model.VM, peer model.ClusterID, term uint64) bool {
+	if vm.Term != term || t.level() < levelCorrected {
+		return vm.Term < term
+	}
+	cluster, known := t.cluster.get(clusterKey)
+	return known && cluster.ID < peer
+}
+
+// GivesWay reports whether a machine of this cluster stops because a peer has it too, with a term.
+func (v *View) GivesWay(vm model.VM, peer model.ClusterID, term uint64) bool {
+	return v.givesWay(vm, peer, term)
 }
 
 // splitAfter returns the new Split of a machine after a report of its node.
@@ -85,9 +101,23 @@ func (x *tx) notTaken(vm model.VM) error {
 		return nil
 	}
 	peer, _ := x.peers.get(vm.TakenBy)
+	if f, is := x.failoverOf(vm.ID); is && f.State == model.FailoverGiven {
+		return movedAway(f, vm, cmp.Or(peer.Name, vm.TakenBy.String()))
+	}
 	return model.Errorf(model.Conflict,
 		"the cluster %s has taken the machine %q over; to make the machine here a copy of the one there, use: drystone replica follow %s; to start it here again, use: drystone replica reclaim %s",
 		cmp.Or(peer.Name, vm.TakenBy.String()), vm.Name, vm.Name, vm.Name)
+}
+
+// movedAway refuses to use a machine that a failover has moved to another cluster, and names the decisions that are
+// possible.
+func movedAway(f model.Failover, vm model.VM, peer string) error {
+	if vm.Split != "" {
+		return model.Errorf(model.Conflict, "both clusters ran the machine %q, which continues at %s; to choose which data to keep, run: drystone dr resolve %s --keep here|there", vm.Name, peer, f.Name)
+	}
+	return model.Errorf(model.Conflict,
+		"a failover has moved the machine %q to the cluster %s; to leave it there, run at %s: drystone dr commit %s; to get it back, run there: drystone dr undo %s; if %s is lost for good, run here: drystone replica reclaim %s --force",
+		vm.Name, peer, peer, f.Name, f.Name, peer, vm.Name)
 }
 
 func (x *tx) vmReclaim(c command.VMReclaim) (*model.VM, error) {
@@ -116,16 +146,19 @@ func (x *tx) replicaFollow(c command.ReplicaFollow) (*model.Replica, error) {
 	if vm.TakenBy == 0 {
 		return nil, model.Errorf(model.Conflict, "no other cluster has taken the machine %q over", vm.Name)
 	}
+	if f, is := x.failoverOf(vm.ID); is && f.State == model.FailoverGiven && x.level() >= levelCorrected {
+		return nil, x.notTaken(vm) // the failover keeps the data that was not sent, and then makes the copy
+	}
 	if err := x.endByHand(vm); err != nil {
 		return nil, err
 	}
-	r, err := x.follow(vm, vm.TakenBy, true)
+	r, err := x.follow(vm, vm.TakenBy, true, 0)
 	return &r, err
 }
 
 // follow turns a machine into a copy of the peer's machine. The copy keeps the machine's volumes. on says whether
-// the peer's machine is on, until a snapshot of it arrives.
-func (x *tx) follow(vm model.VM, peer model.ClusterID, on bool) (r model.Replica, err error) {
+// the peer's machine is on, until a snapshot of it arrives. schedule is the one that the machine had here, or zero.
+func (x *tx) follow(vm model.VM, peer model.ClusterID, on bool, schedule model.ScheduleID) (r model.Replica, err error) {
 	if !isOff(vm) {
 		return r, model.Errorf(model.Conflict, "the machine %q is not off", vm.Name)
 	}
@@ -150,6 +183,9 @@ func (x *tx) follow(vm model.VM, peer model.ClusterID, on bool) (r model.Replica
 	r.Machine.Disks = slices.Clone(vm.Disks)
 	for i, d := range vm.Disks {
 		r.Machine.Disks[i].Serial = d.SerialNumber() // so that the guest still finds its disks
+	}
+	if s, there := x.schedules.get(schedule); there && x.level() >= levelCorrected { // for the next time that the machine moves here
+		r.Rules, r.Zone = s.Rules, s.Zone
 	}
 	drop(x, &x.vms, vm.ID)
 	return r, put(x, &x.replicas, r)

@@ -16,6 +16,8 @@ func (x *tx) userCreate(c command.UserCreate) (*model.User, error) {
 		return nil, model.Errorf(model.Invalid, "%q is not a role", c.Role)
 	case c.Name == model.System.User:
 		return nil, model.Errorf(model.Invalid, "the name %q is reserved for the cluster itself", c.Name)
+	case lower(c.Name) == model.RootName && x.level() >= levelCorrected:
+		return nil, model.Errorf(model.Invalid, "the name %q is reserved for root on a node; choose another one", c.Name)
 	}
 	if _, taken := x.users.names.get(lower(c.Name)); taken {
 		return nil, model.Errorf(model.Conflict, "there is already a user named %q", c.Name)

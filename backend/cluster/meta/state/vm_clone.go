@@ -30,8 +30,10 @@ func (x *tx) vmClone(c command.VMClone) (*model.VMCloned, error) {
 	if _, taken := x.vms.get(c.ID); taken || c.ID == 0 {
 		return nil, model.Errorf(model.Conflict, "another machine has the identifier %s", c.ID)
 	}
-	if f, is := x.failoverOf(c.ID); is && c.ID == c.VM {
-		return nil, failingOver(f, of.Name)
+	if c.ID == c.VM {
+		if err := x.mayReplace(of); err != nil {
+			return nil, err
+		}
 	}
 	clones, now, err := x.cloneAll(c.Volumes)
 	if err != nil {
@@ -53,6 +55,19 @@ func (x *tx) vmClone(c command.VMClone) (*model.VMCloned, error) {
 		return &out, err
 	}
 	return new(model.VMCloned{Volumes: now, VM: vm}), put(x, &x.vms, vm)
+}
+
+// mayReplace returns why a clone of a copy cannot take the place of the machine at its peer, or nil. As long as the
+// clusters are paired, only a failover does that. Both clusters then have the same owner in their records.
+func (x *tx) mayReplace(of model.VM) error {
+	if f, is := x.failoverOf(of.ID); is {
+		return failingOver(f, of.Name)
+	}
+	r, _ := x.replicas.get(of.ID)
+	if _, paired := x.peers.get(r.Peer); paired && x.level() >= levelCorrected {
+		return model.Errorf(model.Conflict, "to start the machine %s here in place of the one at the other cluster, use: drystone dr unplanned %s", of.Name, of.Name)
+	}
+	return nil
 }
 
 // connect assigns this cluster's networks to the network cards, if the clone is made from a peer's machine.

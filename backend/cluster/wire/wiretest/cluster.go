@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"drystone.example/drystone/backend/cluster/pki"
+	"drystone.example/drystone/backend/cluster/wire"
 	"drystone.example/drystone/backend/model"
 )
 
@@ -23,6 +24,16 @@ func NewCluster(tb testing.TB) *Cluster {
 		tb.Fatalf("NewCA: %v", err)
 	}
 	return &Cluster{ID: id, CA: ca}
+}
+
+// Alone makes the connections of node 1, which reaches no other node.
+func (c *Cluster) Alone(tb testing.TB) *wire.Transport {
+	tb.Helper()
+	return wire.New(wire.Config{
+		Self: 1, Cluster: c.ID, Listen: "n1:7420", Network: NewNet().Host("n1"), TLS: c.Keeper(tb, 1),
+		Allowed: func(model.NodeID) error { return nil },
+		Resolve: func(model.NodeID) (string, error) { return "", model.Errorf(model.Unavailable, "it is away") },
+	})
 }
 
 // Keeper makes a node's certificates in a temporary folder.

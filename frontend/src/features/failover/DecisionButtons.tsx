@@ -53,6 +53,11 @@ export function DecisionButtons({ failover, peer }: Props) {
   );
 }
 
+/** The texts of a decision. A cancel has others when the machines are about to return. */
+function textOf<A extends Action>(action: A, failover: Failover): A | 'stay' {
+  return action === 'cancel' && failover.state === 'returning' ? 'stay' : action;
+}
+
 /** The buttons at the other cluster, which accepts the decisions. */
 function There({ id }: { id: string }) {
   const there = useFailover(id).data;
@@ -72,7 +77,7 @@ function Buttons({ failover, peer }: Props) {
     <Group gap={10} data-actions={actions.join(' ')}>
       {actions.map((a) => (
         <Button key={a} variant={a === first ? 'filled' : 'default'} onClick={() => setDoing(a)}>
-          {t(`failover.action.${a}.button`)}
+          {t(`failover.action.${textOf(a, failover)}.button`)}
         </Button>
       ))}
       {(['pause', 'resume'] as const)
@@ -99,14 +104,15 @@ function Ask({
   const { t } = useTranslation();
   const operate = useOperate();
   const { id, name, from, to } = failover;
+  const text = textOf(action, failover);
   const silent = peer !== undefined && isSilent(peer);
   const words = { name, from, to };
   return (
     <ActionDialog
-      title={t(`failover.action.${action}.title`, words)}
+      title={t(`failover.action.${text}.title`, words)}
       onClose={onClose}
       danger={action === 'undo'}
-      confirm={t(`failover.action.${action}.confirm`)}
+      confirm={t(`failover.action.${text}.confirm`)}
       command={
         action === 'end' ? command('dr', 'test', name, '--end') : command('dr', action, name)
       }
@@ -114,8 +120,8 @@ function Ask({
       onConfirm={() => operate(id, action)}
     >
       <ul className={shared.points}>
-        <li>{t(`failover.action.${action}.first`, words)}</li>
-        <li>{t(`failover.action.${action}.second`, words)}</li>
+        <li>{t(`failover.action.${text}.first`, words)}</li>
+        <li>{t(`failover.action.${text}.second`, words)}</li>
         {silent && action === 'undo' && <li>{t('failover.action.undoSilent', words)}</li>}
         {silent && action === 'commit' && <li>{t('failover.action.commitSilent', words)}</li>}
       </ul>

@@ -55,7 +55,9 @@ function Steps({ known }: { known: Known }) {
   const likely = guess(known.peers, known.subjects);
   const what = draft.what ?? likely.what;
   const fit = known.subjects.filter((s) => fits(what, s));
-  const chosen = fit.find((s) => s.id === draft.of || s.name === draft.of);
+  const chosen = fit.find(
+    (s) => s.id === draft.of || s.name === draft.of || s.machines.some((m) => m.id === draft.of),
+  );
   const subject = chosen ?? (fit.length === 1 ? fit[0] : undefined);
   // An address can name a later step than the choices in it allow. Then the wizard shows the step
   // with the missing choice.

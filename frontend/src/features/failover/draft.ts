@@ -13,7 +13,7 @@ export type Step = (typeof steps)[number];
 export interface Draft extends Points {
   step?: Step;
   what?: Happened;
-  /** The selected group or machine. */
+  /** The selected group or machine. One machine of a group selects the group. */
   of?: string;
   /** Commit the failover automatically. */
   commit?: true | undefined;

@@ -34,13 +34,15 @@ export function Overview() {
       actions={
         rights.administer && (
           <>
-            <Button
-              variant="default"
-              leftSection={<IconPlus size={16} />}
-              onClick={() => setAdding(true)}
-            >
-              {t('node.add.title')}
-            </Button>
+            {rights.own && (
+              <Button
+                variant="default"
+                leftSection={<IconPlus size={16} />}
+                onClick={() => setAdding(true)}
+              >
+                {t('node.add.title')}
+              </Button>
+            )}
             <Button
               leftSection={<IconPlus size={16} />}
               onClick={() =>

@@ -10,7 +10,7 @@ import { useFormat } from '../../i18n/format';
 import { ActionDialog } from '../../components/ActionDialog';
 import { command } from '../../components/command';
 import { CopyCommand } from '../../components/CopyCommand';
-import { said } from '../../components/useRun';
+import { said, warned } from '../../components/useRun';
 import classes from './protection.module.css';
 
 const HOUR = 3600;
@@ -51,9 +51,10 @@ export function PairDialog({ peers, onClose }: Props) {
           return;
         }
         const body = { address, token: secret };
-        const { name } = await connection.call('/peers', { method: 'POST', body });
+        const { name, problem } = await connection.call('/peers', { method: 'POST', body });
         await queries.invalidateQueries({ queryKey: ['c', connection.id, 'peers'] });
         said(t('protection.pair.done', { name }));
+        if (problem) warned(problem);
       }}
     >
       <SegmentedControl

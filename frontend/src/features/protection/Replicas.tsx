@@ -1,12 +1,6 @@
-import {
-  IconArrowsExchange,
-  IconCopy,
-  IconCopyPlus,
-  IconPlayerPlay,
-  IconTrash,
-} from '@tabler/icons-react';
+import { IconArrowsExchange, IconCopy, IconCopyPlus, IconTrash } from '@tabler/icons-react';
 import { useQueryClient } from '@tanstack/react-query';
-import { Link } from '@tanstack/react-router';
+import { Link, useNavigate } from '@tanstack/react-router';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useConnection } from '../../api/context';
@@ -21,11 +15,10 @@ import { Mark } from '../../ui/Mark';
 import { Listing } from './Listing';
 import type { Choice } from './Listing';
 import { RestoreDialog } from './RestoreDialog';
-import { TakeoverDialog } from './TakeoverDialog';
 import { refOf } from './replicas';
 import classes from './protection.module.css';
 
-type Open = { do: 'restore' | 'takeover' | 'delete'; replica: Replica } | undefined;
+type Open = { do: 'restore' | 'delete'; replica: Replica } | undefined;
 
 /** The list of copies of machines of other clusters. */
 export function Replicas() {
@@ -35,12 +28,19 @@ export function Replicas() {
   const { administer } = useRights();
   const [open, setOpen] = useState<Open>();
   const close = () => setOpen(undefined);
+  const { id: cluster } = useConnection();
+  const navigate = useNavigate();
   const choices = (replica: Replica): Choice[] => {
     const disabled = replica.snapshots.length === 0;
-    const takeover = {
-      label: t('protection.takeover.action'),
-      icon: <IconPlayerPlay size={16} />,
-      act: () => setOpen({ do: 'takeover', replica }),
+    const failover = {
+      label: t('failover.wizard'),
+      icon: <IconArrowsExchange size={16} />,
+      act: () =>
+        void navigate({
+          to: '/c/$cluster/failover/new',
+          params: { cluster },
+          search: { of: replica.id },
+        }),
       disabled,
     };
     return [
@@ -50,7 +50,7 @@ export function Replicas() {
         act: () => setOpen({ do: 'restore', replica }),
         disabled,
       },
-      ...(replica.running ? [] : [takeover]),
+      ...(replica.running ? [] : [failover]),
       {
         label: t('action.delete'),
         icon: <IconTrash size={16} />,
@@ -94,7 +94,6 @@ export function Replicas() {
         }}
       />
       {open?.do === 'restore' && <RestoreDialog replica={open.replica} onClose={close} />}
-      {open?.do === 'takeover' && <TakeoverDialog replica={open.replica} onClose={close} />}
       {open?.do === 'delete' && <Delete replica={open.replica} onClose={close} />}
     </>
   );
