@@ -20,6 +20,8 @@ var errSilent = model.Errorf(model.Unavailable, "the device does not answer")
 // deviceCalls runs calls that use devices. Nothing can interrupt a call to a device that hangs. So each call has a
 // goroutine of its own, and others wait for it only for a limited time. The zero value is ready to use.
 type deviceCalls struct {
+	patience time.Duration // for the identity of a disk; zero: answerMost
+
 	mu    sync.Mutex      // nothing blocks under it
 	under map[string]bool // the calls that have not ended, by name
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"drystone.example/drystone/backend/block/device"
 	"drystone.example/drystone/backend/block/disk"
@@ -23,6 +24,8 @@ type location struct {
 	path string
 	info fs.FileInfo    // of a file
 	dev  *device.Device // nil: it is a file
+
+	silent bool // the record names this path, which does not answer; the identity is not known
 }
 
 // isAt reports whether this is the file or device that a disk was opened on.
@@ -55,7 +58,11 @@ func (a *Agent) findDisks(pool []model.Disk) map[model.DiskID][]location {
 			all[p.Disk] = append(all[p.Disk], p)
 		}
 	}
+	var silent []string
 	for _, f := range a.calls.identifyFiles(given, a.cfg.Mounts) {
+		if errors.Is(f.err, errSilent) {
+			silent = append(silent, f.path)
+		}
 		switch {
 		case f.err == nil:
 			add(f.location)
@@ -63,7 +70,14 @@ func (a *Agent) findDisks(pool []model.Disk) map[model.DiskID][]location {
 			a.reportUnreadable(pool, f.path, f.err)
 		}
 	}
-	a.searchDevices(add)
+	silent = append(silent, a.searchDevices(add)...)
+	// A silent file may be the disk, and the one that was found an image of it. The names of devices change, so the same is
+	// assumed of a silent device only if the disk is known to have an image.
+	for _, rec := range pool {
+		if rec.Node == a.Self && len(all[rec.ID]) > 0 && slices.Contains(silent, rec.Path) && (!onDevice(rec.Path) || rec.Twin.Node != 0) {
+			all[rec.ID] = append(all[rec.ID], location{path: rec.Path, silent: true})
+		}
+	}
 	for _, id := range a.cfg.Devices {
 		if len(all[id]) == 0 && a.scan.isNews(id.String(), "nowhere") {
 			a.Log.Error("disk was not found on any device", "disk", id)
@@ -167,7 +181,7 @@ func (c *deviceCalls) identifyOthers(dir string, given []string) (out []finding)
 
 // identifyFile reads the identity of the disk in a file, by a call with this name.
 func (c *deviceCalls) identifyFile(name, path string) finding {
-	at, err := ask(c, "read "+name, answerMost, func() (location, error) { return identifyFile(path) })
+	at, err := ask(c, "read "+name, cmp.Or(c.patience, answerMost), func() (location, error) { return identifyFile(path) })
 	at.path = path
 	return finding{location: at, err: err}
 }
@@ -187,10 +201,10 @@ func identifyFile(path string) (location, error) {
 	return location{Identity: id, path: path, info: info}, err
 }
 
-// searchDevices calls add for each disk on a block device of this server.
-func (a *Agent) searchDevices(add func(location)) {
+// searchDevices calls add for each disk on a block device of this server. It returns the devices that do not answer.
+func (a *Agent) searchDevices(add func(location)) (silent []string) {
 	if a.cfg.Mounts == "" {
-		return // this node has no disks on devices
+		return nil // this node has no disks on devices
 	}
 	found, silent, err := a.calls.identifyDevices()
 	if err != nil && a.scan.isNews("devices", err.Error()) {
@@ -204,6 +218,7 @@ func (a *Agent) searchDevices(add func(location)) {
 	for _, d := range found {
 		add(location{Identity: d.Disk, path: d.Path, dev: &d})
 	}
+	return silent
 }
 
 // identifyDevices returns the block devices of this server that hold a disk of any cluster, and the paths of the devices
@@ -218,7 +233,7 @@ func (c *deviceCalls) identifyDevices() (found []device.Device, silent []string,
 	for _, e := range all {
 		path := filepath.Join("/dev", strings.ReplaceAll(e.Name(), "!", "/")) // sysfs has "!" for a slash
 		wait.Go(func() {
-			d, err := ask(c, "read "+path, answerMost, func() (device.Device, error) { return device.Look(path) })
+			d, err := ask(c, "read "+path, cmp.Or(c.patience, answerMost), func() (device.Device, error) { return device.Look(path) })
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
@@ -234,21 +249,31 @@ func (c *deviceCalls) identifyDevices() (found []device.Device, silent []string,
 	return found, silent, nil
 }
 
+// firstAnswerMost is how long a starting node waits for the first of its disks, if none answers within answerMost.
+const firstAnswerMost = time.Minute
+
 // Identify returns the identities of the disks in files, and of those on block devices if they are wanted. It leaves out
 // everything that cannot be read or does not answer.
-func Identify(files []string, devices bool) (out []disk.Identity, err error) {
-	var calls deviceCalls
-	for _, f := range calls.identifyGiven(files) {
-		if f.err == nil {
+func Identify(files []string, devices bool) ([]disk.Identity, error) {
+	found, silent, err := new(deviceCalls).identifyAll(files, devices)
+	if len(found) == 0 && silent {
+		found, _, err = (&deviceCalls{patience: firstAnswerMost}).identifyAll(files, devices)
+	}
+	return found, err
+}
+
+func (c *deviceCalls) identifyAll(files []string, devices bool) (out []disk.Identity, silent bool, err error) {
+	for _, f := range c.identifyGiven(files) {
+		if silent = silent || errors.Is(f.err, errSilent); f.err == nil {
 			out = append(out, f.Identity)
 		}
 	}
 	if !devices {
-		return out, nil
+		return out, silent, nil
 	}
-	found, _, err := calls.identifyDevices()
+	found, left, err := c.identifyDevices()
 	for _, d := range found {
 		out = append(out, d.Disk)
 	}
-	return out, err
+	return out, silent || len(left) > 0, err
 }

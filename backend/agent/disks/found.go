@@ -26,7 +26,7 @@ func (a *Agent) handleFound(ctx context.Context, view *state.View, id model.Disk
 	}
 	if _, open := a.open.get(id); open {
 		path, f := a.open.pathOf(id), a.open.fileOf(id)
-		others := slices.DeleteFunc(slices.Clone(places), func(p location) bool { return p.isAt(path, f) })
+		others := slices.DeleteFunc(slices.Clone(places), func(p location) bool { return p.silent || p.isAt(path, f) })
 		if len(others) > 0 {
 			a.reportCopy(ctx, rec, others[0])
 		}
@@ -34,6 +34,9 @@ func (a *Agent) handleFound(ctx context.Context, view *state.View, id model.Disk
 	}
 	switch {
 	case a.open.hasFailed(id): // the disk stays out until the daemon starts again
+	case slices.ContainsFunc(places, func(p location) bool { return p.silent }):
+		a.scan.noteFailure(rec.ID, location{}, model.Errorf(model.Unavailable,
+			"%s does not answer, and %s may be an image of it; remove the one that is not the disk", rec.Path, places[0].path))
 	case rec.Node == a.Self:
 		a.openOwn(ctx, rec, places)
 	default:

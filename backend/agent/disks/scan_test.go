@@ -7,13 +7,16 @@ import (
 	"io/fs"
 	"log/slog"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"drystone.example/drystone/backend/agent/local"
+	"drystone.example/drystone/backend/agent/local/localtest"
 	"drystone.example/drystone/backend/block/disk"
 	"drystone.example/drystone/backend/block/server"
 	"drystone.example/drystone/backend/cluster/meta"
+	"drystone.example/drystone/backend/cluster/meta/command"
 	"drystone.example/drystone/backend/model"
 )
 
@@ -92,5 +95,22 @@ func TestSearch(t *testing.T) {
 	found := a.findDisks(nil)
 	if len(found) != 2 || len(found[given]) != 1 || len(found[beside]) != 1 || found[foreign] != nil {
 		t.Errorf("found %+v, want %s and %s once each", found, given, beside)
+	}
+}
+
+// While the file of a disk does not answer, an image beside it is not taken for the disk.
+func TestImageOfASilentDiskIsNotOpened(t *testing.T) {
+	a, dir := newAgent(t), t.TempDir()
+	image, path := filepath.Join(dir, "image"), filepath.Join(dir, "disk")
+	id, err := disk.Format(t.Context(), image, disk.FormatOptions{Cluster: a.Cluster, Size: 128 << 20, Sparse: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	localtest.Must(t, a.Node, command.DiskAdd{Disk: model.Disk{ID: id, Node: a.Self, Path: path, State: model.DiskOnline, Size: 128 << 20}})
+	a.calls.begin("read " + path) // an earlier read has not ended
+	a.scanAll(t.Context(), a.Meta.Local())
+	rec, err := a.Meta.Local().Disk(id)
+	if why, _ := a.scan.whyClosed(id); err != nil || rec.Path != path || !strings.Contains(why, "may be an image") {
+		t.Errorf("the disk is at %s, %v, and is closed because: %s", rec.Path, err, why)
 	}
 }

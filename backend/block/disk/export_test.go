@@ -188,3 +188,15 @@ func (d *Disk) Heard() {
 		r.heard = true
 	}
 }
+
+// StallMap keeps leaves from being loaded, as a slow device does, until the result is called.
+func (d *Disk) StallMap() (goOn func()) {
+	for range loadersMax {
+		d.loaders <- struct{}{}
+	}
+	return func() {
+		for range loadersMax {
+			<-d.loaders
+		}
+	}
+}

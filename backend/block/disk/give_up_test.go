@@ -110,3 +110,31 @@ func TestGivenUpReadsAreLimited(t *testing.T) {
 		closed(t, b.d)
 	})
 }
+
+// A read of a clone is given up while its leaf is loaded. The disk can still be closed.
+func TestCloseAfterGivenUpLeaf(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := newDrive(t, 32<<20)
+		b := &bench{newWorld(), openDrive(t, v)}
+		must(t, b.promise(1, 0, 0), b.send(1, writeOp(0, 0, 0, 0, 16, 7)))
+		v.SetDelay(10 * time.Millisecond)
+		must(t, b.promise(2, 1, 0), b.promise(3, 1, 0))
+		synctest.Wait() // inheritAll is busy with the first clone
+		goOn := b.d.StallMap()
+		time.AfterFunc(time.Second, goOn)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		err := b.d.Read(ctx, disk.Read{Volume: 3, Generation: 1, Block: 1 << 16, Count: 1}, make([]byte, 4096), make([]uint32, 1))
+		if err == nil {
+			t.Error("the read was not given up")
+		}
+		done := make(chan error, 1)
+		go func() { done <- b.d.Close() }()
+		select {
+		case err := <-done:
+			must(t, err)
+		case <-time.After(time.Hour):
+			t.Fatal("Close hangs")
+		}
+	})
+}

@@ -142,7 +142,11 @@ func (u *uncertain) add(o uncertainOp) {
 	} else {
 		delete(u.gone, o.madeKey)
 	}
-	if n := len(u.fifo) - u.head; n > 64 && n > 2*min(u.kept, len(u.made)) {
+	stay := u.kept // the ops on removed versions are not counted in made
+	if len(u.gone) == 0 {
+		stay = min(stay, len(u.made))
+	}
+	if n := len(u.fifo) - u.head; n > 64 && n > 2*stay {
 		u.sweep()
 	}
 	u.fifo = append(u.fifo, o)

@@ -370,7 +370,9 @@ func (d *Disk) withLeaf(k leafKey, f func(*leaf, error)) {
 	}
 	load := &leafLoad{waiters: []func(*leaf, error){f}}
 	d.pages.loading[k] = load
+	d.users++ // its callers may give up, and a leaf that inherits needs commit
 	d.tasks.Go(func() {
+		defer d.exit()
 		l, err := d.load(k)
 		d.mu.Lock()
 		defer d.mu.Unlock()
