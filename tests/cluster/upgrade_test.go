@@ -98,11 +98,18 @@ func (u *upgrade) uses(round string, to ...string) {
 	u.must("volume", "clone", "data@"+round, "clone-"+round)
 }
 
-// Nodes are upgraded one by one from the released build, and one is downgraded in between. Meanwhile a
+// Nodes are upgraded one by one from each release, and one is downgraded in between. Meanwhile a
 // guest runs and a volume is written. Both keep all acknowledged data, at old and new nodes.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	released := devcluster.BuildReleased(t)
+	t.Run(devcluster.FirstRelease, func(t *testing.T) { upgradeFrom(t, devcluster.FirstRelease, 1) })
+	t.Run(devcluster.LastRelease, func(t *testing.T) { upgradeFrom(t, devcluster.LastRelease, 2) })
+}
+
+// upgradeFrom is TestUpgrade for a release whose disks have a version.
+func upgradeFrom(t *testing.T, release string, diskVersion uint32) { //nolint:thelper // it is the test
+	t.Parallel()
+	released := devcluster.BuildReleased(t, release)
 	base := fmt.Sprintf("127.0.%d", 10+bases.Add(1))
 	c := devcluster.UpBy(t, released, nil, base, "--disks", "2", "--disk-size", "2G", "--accel", "tcg")
 	u := &upgrade{cluster: &cluster{Cluster: c, t: t, dir: c.Dir}, released: released, written: newLedger(4096)}
@@ -118,7 +125,7 @@ func TestUpgrade(t *testing.T) {
 	u.replace("node2", released) // permitted, because the cluster's level is the lowest of its nodes' levels
 	u.uses("back", "node3")
 	u.replace("node2", "")
-	if got := u.diskVersions(); !slices.Equal(got, []uint32{1}) {
+	if got := u.diskVersions(); !slices.Equal(got, []uint32{diskVersion}) {
 		t.Errorf("disks are of versions %d while a node could not read all of them", got)
 	}
 	u.replace("node1", "")
