@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -83,7 +84,7 @@ func (s *Server) changeSchedule(ctx context.Context, in *scheduleChangeInput) (*
 }
 
 func (s *Server) setSchedule(ctx context.Context, id model.ScheduleID, spec schema.ScheduleSpec) (*out[schema.Schedule], error) {
-	rec := model.Schedule{ID: id, Name: spec.Name, Zone: spec.Zone, Rules: rulesOf(spec.Rules)}
+	rec := model.Schedule{ID: id, Name: spec.Name, Zone: cmp.Or(spec.Zone, schedule.LocalZone()), Rules: rulesOf(spec.Rules)}
 	if _, err := schedule.Parse(rec); err != nil {
 		return nil, err
 	}

@@ -79,9 +79,9 @@ type Disk struct {
 
 // Lost reports whether the disk's own state requires that its data is rebuilt elsewhere. That is so if the
 // disk has failed or is damaged, or if its node has missed it for longer than patience. Before that,
-// somebody may be moving it to another node.
+// somebody may be moving it to another node. If a clock was ahead, the difference counts.
 func (d Disk) Lost(now time.Time, patience time.Duration) bool {
-	return d.State == DiskFailed || d.Damaged || d.State == DiskOffline && now.Sub(d.Absent) >= patience
+	return d.State == DiskFailed || d.Damaged || d.State == DiskOffline && now.Sub(d.Absent).Abs() >= patience
 }
 
 // A Twin is a second file or device with the superblock of a disk that is open elsewhere. One of the two is

@@ -70,11 +70,11 @@ func scrubDue(rec model.Disk, u model.DiskUsage, now time.Time) bool {
 		return true
 	}
 	last := rec.Added
-	if u.Scrubbed.After(last) {
+	if u.Scrubbed.After(last) || last.After(now) && !u.Scrubbed.IsZero() {
 		last = u.Scrubbed
 	}
 	spread := time.Duration(uint64(rec.ID) % uint64(scrubSpread))
-	return !now.Before(last.Add(scrubEvery - spread))
+	return now.Sub(last).Abs() >= scrubEvery-spread // if a clock was ahead, the difference counts
 }
 
 // runScrubs begins the passes that are due until ctx ends.

@@ -23,6 +23,9 @@ func TestScrubDue(t *testing.T) {
 		{"never scrubbed for a week", ago(7 * day), model.DiskUsage{}, true},
 		{"scrubbed lately", ago(70 * day), model.DiskUsage{Scrubbed: ago(5 * day)}, false},
 		{"scrubbed a week ago", ago(70 * day), model.DiskUsage{Scrubbed: ago(7 * day)}, true},
+		{"added by a clock that was ahead", ago(-70 * day), model.DiskUsage{Scrubbed: ago(7 * day)}, true},
+		{"the same, and scrubbed lately", ago(-70 * day), model.DiskUsage{Scrubbed: ago(day)}, false},
+		{"scrubbed by a clock that was ahead", ago(70 * day), model.DiskUsage{Scrubbed: ago(-70 * day)}, true},
 		{"under way", ago(70 * day), model.DiskUsage{Scrub: model.Scrub{Began: ago(day), Running: true}}, false},
 		{"interrupted", ago(5 * day), model.DiskUsage{Scrubbed: ago(2 * day), Scrub: model.Scrub{Began: ago(day)}}, true},
 	} {

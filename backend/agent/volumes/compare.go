@@ -47,11 +47,12 @@ func (c *comparisons) end(id model.VolumeID) {
 
 // compareDue reports whether the copies of a volume should be compared again.
 func compareDue(rec model.Volume, now time.Time) bool {
-	last := rec.Created
-	if rec.Scrub.Ended.After(last) {
-		last = rec.Scrub.Ended
+	last := rec.Scrub.Ended
+	if last.IsZero() {
+		last = rec.Created
 	}
-	return !now.Before(last.Add(compareEvery - time.Duration(uint64(rec.ID)%uint64(compareSpread))))
+	spread := time.Duration(uint64(rec.ID) % uint64(compareSpread))
+	return now.Sub(last).Abs() >= compareEvery-spread // if a clock was ahead, the difference counts
 }
 
 // runComparisons compares the volumes that are due, one after the other, until ctx ends.

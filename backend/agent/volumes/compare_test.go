@@ -19,6 +19,8 @@ func TestCompareDue(t *testing.T) {
 		{"new", ago(19 * time.Hour), time.Time{}, false},
 		{"never", ago(24 * time.Hour), time.Time{}, true},
 		{"lately", ago(1000 * time.Hour), ago(19 * time.Hour), false},
+		{"made by a clock that was ahead", ago(-1000 * time.Hour), ago(24 * time.Hour), true},
+		{"compared by a clock that was ahead", ago(1000 * time.Hour), ago(-1000 * time.Hour), true},
 		{"a day ago", ago(1000 * time.Hour), ago(24 * time.Hour), true},
 	} {
 		for _, id := range []model.VolumeID{1, 1 << 43, 1<<63 + 12345} {

@@ -47,12 +47,17 @@ func (a *Agent) compareAtHolder(ctx context.Context, rec model.Volume, w *local.
 	}
 }
 
+// compareHold is how long a comparison waits for a volume. Its disks may never return, and other volumes wait meanwhile.
+const compareHold = 2 * time.Minute
+
 // compareHere compares the copies of a volume on this node. If this node does not hold the volume yet, it holds it
 // for maintenance meanwhile.
 func (a *Agent) compareHere(ctx context.Context, rec model.Volume, progress func(done, total model.Bytes)) (found volume.Comparison, err error) {
 	h := a.holds.serving(rec.ID)
 	if h == nil || !a.holds.inUse(h) { // Acquire waits for a hold that is being closed
-		if h, err = a.Acquire(ctx, rec.ID, model.ForMaintenance); err != nil {
+		try, cancel := context.WithTimeout(ctx, compareHold)
+		h, err = a.Acquire(try, rec.ID, model.ForMaintenance)
+		if cancel(); err != nil {
 			return found, err
 		}
 		defer a.Release(h)

@@ -283,13 +283,14 @@ func (c *Control) reachable(view *state.View, id model.DiskID) bool {
 }
 
 // maintainerOf chooses the node that maintains a volume. It is the node in reach with the most active members; of
-// equals, the one with the lowest identifier.
+// equals, the one with the lowest identifier. It leaves out nodes without a lease: gossip may hear a node that answers
+// no call.
 func (c *Control) maintainerOf(view *state.View, v model.Volume) (best model.NodeID, found bool) {
 	count := map[model.NodeID]int{}
 	for _, col := range v.Columns {
 		for _, m := range col.Members {
 			d, err := view.Disk(m.Disk)
-			if err == nil && m.State == model.Active && c.reachable(view, m.Disk) {
+			if err == nil && m.State == model.Active && c.reachable(view, m.Disk) && !c.expired(d.Node) {
 				count[d.Node]++
 			}
 		}

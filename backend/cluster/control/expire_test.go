@@ -1,6 +1,7 @@
 package control
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -90,4 +91,19 @@ func TestSnapshotsOfOldFailoversGo(t *testing.T) {
 			r.t.Errorf("after 6 failovers the disk has %d snapshots, and the schedule keeps 2; the oldest are %s and %s", len(all), all[0].Name, all[1].Name)
 		}
 	})
+}
+
+// Snapshots of a clock that was ahead do not take the places of those that are made afterwards.
+func TestSnapshotsFromTheFutureTakeNoPlaces(t *testing.T) {
+	by, err := schedule.Parse(model.Schedule{Name: "s", Zone: "UTC", Rules: []model.ScheduleRule{{When: "FREQ=HOURLY", Keep: 2}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var times []time.Time
+	for _, hours := range []time.Duration{-3, -2, -1, 1000, 1001, 1002} {
+		times = append(times, time.Now().Truncate(time.Hour).Add(hours*time.Hour))
+	}
+	if old := new(scheduleCache).drop(1, by, times); !slices.Equal(old, []int{0, 3}) {
+		t.Errorf("the snapshots %v are deleted, want the oldest of each clock", old)
+	}
 }

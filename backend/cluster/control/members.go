@@ -66,7 +66,8 @@ func (c *Control) voters(ctx context.Context, nodes []model.Node, servers []meta
 			return err
 		}
 	}
-	up := func(id model.NodeID) bool { return id == c.cfg.Self || c.cfg.Up(id) }
+	// Gossip may hear a node that raft cannot reach. Such a node has no lease, and as a voter it could cost the majority.
+	up := func(id model.NodeID) bool { return id == c.cfg.Self || c.cfg.Up(id) && !c.expired(id) }
 	switch promote, demote := nextVote(nodes, votes, c.cfg.Self, c.lost(nodes, votes, time.Now()), up); {
 	case promote != 0:
 		return c.cfg.Meta.AddVoter(ctx, promote)

@@ -173,10 +173,10 @@ func (c *Control) lateCopyAlarm(view *state.View, p model.Protection, interval t
 	why := cmp.Or(p.Problem, c.contacts[p.Peer].Problem, "a snapshot is being sent")
 	c.mu.Unlock()
 	a = model.Alarm{Code: "copy_late", Severity: model.Warning, Object: "vm " + p.VM.String()}
-	failing := !p.Failing.IsZero() && now.Sub(p.Failing) > failingMost
+	failing := !p.Failing.IsZero() && isOld(p.Failing, now, failingMost)
 	if p.SentOf.IsZero() {
 		a.Text = fmt.Sprintf("machine %s has no complete copy at %s yet: %s", vm.Name, peer.Name, why)
-		return a, failing || now.Sub(p.Since) > firstCopy
+		return a, failing || isOld(p.Since, now, firstCopy)
 	}
 	a.Text = fmt.Sprintf("the copy of machine %s at %s is out of date, from %s: %s", vm.Name, peer.Name, dated(p.SentOf, now), why)
 	return a, failing || isOld(p.SentOf, now, behindMost*interval+spread+interval)

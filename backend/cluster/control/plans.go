@@ -23,6 +23,7 @@ type scheduleCache struct {
 type drops struct {
 	by    *schedule.Schedule
 	times []time.Time
+	ahead int // the times from this index on are in the future
 	old   []int
 }
 
@@ -45,14 +46,21 @@ func (p *scheduleCache) read(s model.Schedule) (*schedule.Schedule, error) {
 
 // drop is like schedule.Drop, for the snapshots of a machine. It computes the result anew only if the schedule or the
 // times have changed.
+//
+// Times in the future come from a clock that was ahead, or show that this one is behind. The rules apply to these snapshots
+// separately. Otherwise they would count as the newest, and each new snapshot would be deleted at once.
 func (p *scheduleCache) drop(vm model.VMID, by *schedule.Schedule, times []time.Time) []int {
-	if known := p.drops[vm]; known.by == by && slices.EqualFunc(known.times, times, time.Time.Equal) {
+	ahead, _ := slices.BinarySearchFunc(times, time.Now().Add(model.WrongClock), time.Time.Compare)
+	if known := p.drops[vm]; known.by == by && known.ahead == ahead && slices.EqualFunc(known.times, times, time.Time.Equal) {
 		return known.old
 	}
 	if p.drops == nil || len(p.drops) >= plansMost {
 		p.drops = map[model.VMID]drops{}
 	}
-	now := drops{by: by, times: times, old: by.Drop(times)}
+	now := drops{by: by, times: times, ahead: ahead, old: by.Drop(times[:ahead])}
+	for _, i := range by.Drop(times[ahead:]) {
+		now.old = append(now.old, ahead+i)
+	}
 	p.drops[vm] = now
 	return now.old
 }

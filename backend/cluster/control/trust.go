@@ -59,7 +59,7 @@ func trustOrder(view *state.View, up func(model.NodeID) bool, began, now time.Ti
 func keysReady(ring model.Keyring, nodes []model.Node, up func(model.NodeID) bool, began, now time.Time,
 ) (without []model.NodeID, ready bool) {
 	since := ring.Since
-	if began.After(since) {
+	if began.After(since) || since.After(now) { // the latter if a clock was ahead
 		since = began
 	}
 	for _, n := range nodes {

@@ -186,7 +186,7 @@ func (p *rebalancer) comeBack() {
 // recent counts the machines moved for balance within the last hour.
 func (p *rebalancer) recent() (n int) {
 	for _, vm := range p.VMs {
-		if vm.Moved.For == model.MoveBalance && p.Now.Sub(vm.Moved.At) < time.Hour {
+		if vm.Moved.For == model.MoveBalance && p.Now.Sub(vm.Moved.At).Abs() < time.Hour {
 			n++
 		}
 	}
@@ -198,7 +198,7 @@ func (p *rebalancer) free() (out []model.VM) {
 	for _, vm := range slices.Backward(p.VMs) {
 		h := p.settled(vm)
 		_, rests := p.Resting[vm.ID]
-		if h == nil || h.Maintenance || vm.Home != 0 || rests || p.Now.Sub(vm.Moved.At) < BalanceRest {
+		if h == nil || h.Maintenance || vm.Home != 0 || rests || p.Now.Sub(vm.Moved.At).Abs() < BalanceRest {
 			continue
 		}
 		out = append(out, vm)
@@ -206,8 +206,18 @@ func (p *rebalancer) free() (out []model.VM) {
 	return out
 }
 
+// even returns the next move for balance. Machines whose last move has failed come last, because they may never be able
+// to move.
 func (p *rebalancer) even() *GuestMove {
-	vms := p.free()
+	all := p.free()
+	fresh := slices.DeleteFunc(slices.Clone(all), func(vm model.VM) bool { _, failed := p.Failed[vm.ID]; return failed })
+	if m := p.evenWith(fresh); m != nil || len(fresh) == len(all) {
+		return m
+	}
+	return p.evenWith(all)
+}
+
+func (p *rebalancer) evenWith(vms []model.VM) *GuestMove {
 	for _, vm := range vms {
 		if to := p.apart(vm); to != 0 {
 			return &GuestMove{vm.ID, to, model.MoveBalance}

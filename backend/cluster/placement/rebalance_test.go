@@ -158,6 +158,14 @@ func TestGuests(t *testing.T) {
 				s.VMs[i].Moved.At = noon.Add(-59 * time.Minute)
 			}
 		}},
+		"moved by a clock that was ahead": {s: herdOf(2, on(1), on(1), on(1), on(1), on(1), on(1)), change: func(s *RebalanceInput) {
+			for i := range s.VMs {
+				s.VMs[i].Moved = model.Moved{At: noon.AddDate(0, 2, 0), For: model.MoveBalance}
+			}
+		}, want: "even: 6 to 2"},
+		"one cannot move": {s: herdOf(2, on(1), on(1), on(1), on(1), on(1), on(1)), change: func(s *RebalanceInput) {
+			s.Failed = map[model.VMID][]model.NodeID{6: nil}
+		}, want: "even: 5 to 2"},
 		"enough for an hour": {s: herdOf(2, on(1), on(1), on(1), on(1), on(1), on(1), on(1), on(1), on(1), on(1)), change: func(s *RebalanceInput) {
 			for i := range 4 {
 				s.VMs[i].Moved = model.Moved{At: noon.Add(-59 * time.Minute), For: model.MoveBalance}

@@ -54,6 +54,20 @@ func (q *Queue) Begin(vm model.VMID, first bool) bool {
 	return true
 }
 
+// Served returns when a machine last had its turn: when its last transfer failed, or else the time of the snapshot that was
+// sent last. Machines are sent in this order, so that those which always fail do not take the places of the others.
+func (q *Queue) Served(vm model.VMID, sentOf time.Time) time.Time {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if f, failed := q.failed[vm]; failed {
+		return f.after.Add(-f.pause)
+	}
+	if time.Until(sentOf) >= model.WrongClock {
+		return time.Time{}
+	}
+	return sentOf
+}
+
 // End records that the transfer for a machine has ended, and whether it failed.
 func (q *Queue) End(vm model.VMID, first, failed bool) {
 	q.mu.Lock()
@@ -77,14 +91,23 @@ func Mine(view *state.View, vm model.VM, self model.NodeID, up func(model.NodeID
 	if vm.Node != 0 && up(vm.Node) {
 		return vm.Node == self
 	}
+	return Chosen(view, uint64(vm.ID), up) == self
+}
+
+// Chosen returns the node that does the work for an object with the number thing, or zero if no node is up. All nodes
+// choose the same one.
+func Chosen(view *state.View, thing uint64, up func(model.NodeID) bool) model.NodeID {
 	var nodes []model.NodeID
 	for _, n := range view.Nodes() {
 		if up(n.ID) {
 			nodes = append(nodes, n.ID)
 		}
 	}
-	chosen := Order(nodes, uint64(vm.ID), func(n model.NodeID) model.NodeID { return n })
-	return len(chosen) > 0 && chosen[0] == self
+	chosen := Order(nodes, thing, func(n model.NodeID) model.NodeID { return n })
+	if len(chosen) == 0 {
+		return 0
+	}
+	return chosen[0]
 }
 
 // Order sorts nodes by their preference for an object with the number thing. Every node gets the same order. Different

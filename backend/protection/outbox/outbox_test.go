@@ -1,7 +1,10 @@
 package outbox
 
 import (
+	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"drystone.example/drystone/backend/model"
 )
@@ -28,4 +31,21 @@ func TestQueue(t *testing.T) {
 	if !q.Begin(2, true) || !q.Begin(3, false) {
 		t.Error("others wait for a machine that is done")
 	}
+}
+
+// Machines whose transfers always fail, and slowly, leave turns for the others.
+func TestFailingMachinesTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, waiting := New(1, 1), []model.VMID{1, 2, 3}
+		for range 3 {
+			slices.SortStableFunc(waiting, func(a, b model.VMID) int { return q.Served(a, time.Time{}).Compare(q.Served(b, time.Time{})) })
+			vm := waiting[slices.IndexFunc(waiting, func(vm model.VMID) bool { return q.Begin(vm, true) })]
+			if vm == 3 {
+				return
+			}
+			time.Sleep(2 * againMost)
+			q.End(vm, true, true)
+		}
+		t.Error("the third machine gets no turn")
+	})
 }

@@ -26,7 +26,7 @@ type sumAnswer struct {
 // data is read or sent. A difference is recorded. It raises an alarm, and the next transfer compares all
 // data.
 func (s *Sender) compare(ctx context.Context, peer model.Peer, p model.Protection, h hello) error {
-	if time.Since(p.Compared) < compareEvery {
+	if time.Since(p.Compared).Abs() < compareEvery {
 		return nil
 	}
 	note := command.ProtectionNote{VM: p.VM, Peer: p.Peer, Compared: true}
