@@ -1,7 +1,9 @@
 package api
 
 import (
+	"cmp"
 	"context"
+	"time"
 
 	"drystone.example/drystone/backend/api/schema"
 	"drystone.example/drystone/backend/cluster/meta/command"
@@ -13,6 +15,10 @@ func backupTargetOf(view *state.View, t model.BackupTarget) schema.BackupTarget 
 	o := schema.BackupTarget{
 		ID: t.ID, Name: t.Name, Folder: t.Folder, URL: t.URL, Region: t.Region, AccessKey: t.AccessKey,
 		Machines: []string{}, Added: t.Added, Damage: t.Damage,
+		VerifyDays: cmp.Or(t.VerifyEvery(), model.VerifyNever), Proxy: t.Proxy, OwnCA: t.Authorities != "", Limit: t.Limit,
+	}
+	if next := t.NextVerification(time.Now()); !next.IsZero() {
+		o.NextVerification = &next
 	}
 	if !t.Verified.IsZero() {
 		o.Verified = &t.Verified
@@ -63,7 +69,9 @@ func (s *Server) addBackupTarget(ctx context.Context, in *backupTargetInput) (*o
 	if err != nil {
 		return nil, err
 	}
-	return answer(schema.NewBackupTarget{BackupTarget: backupTargetOf(s.Record.Local(), t), RecoveryKey: key.Reveal()}, nil)
+	return answer(schema.NewBackupTarget{
+		BackupTarget: backupTargetOf(s.Record.Local(), t), RecoveryKey: key.Reveal(), Warnings: s.Service.BucketWarnings(ctx, t),
+	}, nil)
 }
 
 type backupTargetChangeInput struct {

@@ -147,7 +147,7 @@ func backupRoutes() []route {
 		get("/backup-targets", auth.View, auth.Backup, "list-backup-targets", "Folders and buckets for backups", reply((*Server).listBackupTargets)),
 		post("/backup-targets", auth.Create, auth.Backup, "add-backup-target", "Add a folder or a bucket for backups", reply((*Server).addBackupTarget)).withTimeout(slow),
 		get("/backup-targets/{ref}", auth.View, auth.Backup, "get-backup-target", "A folder or a bucket for backups", reply((*Server).getBackupTarget)),
-		patch("/backup-targets/{ref}", auth.Change, auth.Backup, "change-backup-target", "Replace the access key of a bucket", reply((*Server).changeBackupTarget)).withTimeout(slow),
+		patch("/backup-targets/{ref}", auth.Change, auth.Backup, "change-backup-target", "Change the settings or the access key of a backup target", reply((*Server).changeBackupTarget)).withTimeout(slow),
 		del("/backup-targets/{ref}", auth.Delete, auth.Backup, "delete-backup-target", "Remove a backup target; the backups there stay", reply((*Server).deleteBackupTarget)),
 		post("/backup-targets/{ref}/verify", auth.Change, auth.Backup, "verify-backup-target", "Read all backups at a target", reply((*Server).verifyBackupTarget)).withBody(nothing),
 		get("/backup-targets/{ref}/usage", auth.View, auth.Backup, "get-backup-usage", "The space used at a backup target", reply((*Server).getBackupUsage)).withTimeout(slow),

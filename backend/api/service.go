@@ -34,7 +34,10 @@ type Backups interface {
 	// key. No other method returns that.
 	AddBackupTarget(ctx context.Context, by model.Actor, spec schema.BackupTargetSpec) (model.BackupTarget, model.Secret, error)
 
-	// ChangeBackupTarget replaces the access key of a bucket. The new key must open the backups.
+	// BucketWarnings names the settings of a target's bucket that destroy backups or cost space.
+	BucketWarnings(ctx context.Context, t model.BackupTarget) []string
+
+	// ChangeBackupTarget changes a backup target. A new key, proxy or authority must open the backups.
 	ChangeBackupTarget(ctx context.Context, by model.Actor, t model.BackupTarget, change schema.BackupTargetChange) (model.BackupTarget, error)
 
 	// VerifyBackupTarget begins to read all backups at a target, and returns the task. The task fails if

@@ -23,7 +23,7 @@ func (c *Client) AddBackupTarget(ctx context.Context, spec schema.BackupTargetSp
 	return post[schema.NewBackupTarget](ctx, c, "/backup-targets", spec)
 }
 
-// ChangeBackupTarget replaces the access key of a bucket.
+// ChangeBackupTarget changes the settings or the access key of a backup target.
 func (c *Client) ChangeBackupTarget(ctx context.Context, ref string, change schema.BackupTargetChange) (out schema.BackupTarget, err error) {
 	return out, c.call(ctx, http.MethodPatch, joinPath("backup-targets", ref), change, &out)
 }

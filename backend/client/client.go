@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"drystone.example/drystone/backend/api/schema"
+	"drystone.example/drystone/backend/base/netguard"
 	"drystone.example/drystone/backend/cluster/pki"
 	"drystone.example/drystone/backend/model"
 )
@@ -69,9 +70,10 @@ func TLS(address string, ca []byte, token model.Secret) (*Client, error) {
 }
 
 // WithTLS makes a Client like TLS, for callers that verify the node's certificate themselves.
-func WithTLS(address string, config *tls.Config, token model.Secret) *Client {
+// The address must pass the checks.
+func WithTLS(address string, config *tls.Config, token model.Secret, checks ...netguard.Check) *Client {
 	c := &Client{where: address, url: "https://" + address, token: token, tls: config}
-	c.dial = (&net.Dialer{Timeout: dialTimeout}).DialContext
+	c.dial = (&net.Dialer{Timeout: dialTimeout, Control: netguard.Control(checks...)}).DialContext
 	return c.ready()
 }
 

@@ -21,6 +21,13 @@ const (
 	maxBucketURL     = 500
 	maxFolder        = 1024
 	maxAccessKey     = 256 // bytes; the limit for the secret, too
+	MaxVerifyDays    = 365
+)
+
+// The values of BackupTarget.VerifyDays that are not a number of days.
+const (
+	VerifyMonthly = 0
+	VerifyNever   = -1
 )
 
 // A BackupTarget is a folder or a bucket for backups of machines.
@@ -35,6 +42,13 @@ type BackupTarget struct {
 
 	Verified time.Time `json:"verified,omitzero"` // when all backups were last read
 	Damage   string    `json:"damage,omitempty"`  // found by the last verification, for people
+
+	VerifyDays int `json:"verify_days,omitempty"` // between two verifications that run by themselves
+
+	// How the S3 server is reached:
+	Proxy       string `json:"proxy,omitempty"`       // http://SERVER:PORT or https://SERVER:PORT; empty: directly
+	Authorities string `json:"authorities,omitempty"` // certificates that are trusted beside those of the system, as PEM
+	Limit       Bytes  `json:"limit,omitempty"`       // bytes per second that each node sends at most; zero: no limit
 
 	// AccessKey and SecretKey log in to the S3 server. RecoveryKey decrypts the backups.
 	AccessKey   string `json:"access_key,omitempty"`
@@ -89,8 +103,16 @@ func (t BackupTarget) Validate() error {
 		return Errorf(Invalid, "a backup target needs either a folder or the address of a bucket")
 	case t.Folder != "" && (!filepath.IsAbs(t.Folder) || filepath.Clean(t.Folder) != t.Folder || len(t.Folder) > maxFolder):
 		return Errorf(Invalid, "the folder of a backup target must be an absolute path without . and ..")
+	case t.VerifyDays < VerifyNever || t.VerifyDays > MaxVerifyDays:
+		return Errorf(Invalid, "backups are verified every 1 to %d days, or never", MaxVerifyDays)
+	case t.Folder != "" && (t.Proxy != "" || t.Authorities != "" || t.Limit != 0):
+		return Errorf(Invalid, "a proxy, an authority and a limit are possible only for a bucket")
 	case t.Folder != "":
 		return nil
+	case len(t.Authorities) > MaxRoots:
+		return Errorf(Invalid, "the certificates of the authorities can have at most %d bytes", MaxRoots)
+	case t.Limit != 0 && t.Limit < MinRate:
+		return Errorf(Invalid, "a limit is at least %d bytes a second, not %d", MinRate, t.Limit)
 	case t.AccessKey == "" || t.SecretKey.Reveal() == "":
 		return Errorf(Invalid, "a bucket needs an access key and its secret")
 	case len(t.AccessKey) > maxAccessKey || len(t.SecretKey.Reveal()) > maxAccessKey:
@@ -98,8 +120,54 @@ func (t BackupTarget) Validate() error {
 	case !regionName.MatchString(t.Region):
 		return Errorf(Invalid, "the region of a bucket is not valid; an example is eu-central-1")
 	}
+	if _, err := t.ProxyURL(); err != nil {
+		return err
+	}
 	_, err := t.Bucket()
 	return err
+}
+
+// ProxyURL returns the address of the proxy, or nil. No error quotes it, because people put passwords into URLs.
+func (t BackupTarget) ProxyURL() (*url.URL, error) {
+	if t.Proxy == "" {
+		return nil, nil //nolint:nilnil // as http.ProxyURL takes it
+	}
+	u, err := url.Parse(t.Proxy)
+	switch {
+	case err == nil && u.User != nil:
+		return nil, Errorf(Invalid, "the address of a proxy must not contain a user or a password; let the proxy admit the nodes by their addresses")
+	case err != nil || len(t.Proxy) > maxBucketURL || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" ||
+		strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "":
+		return nil, Errorf(Invalid, "the address of a proxy must have the form http://SERVER:PORT")
+	}
+	return u, nil
+}
+
+// VerifyEvery returns the days between two verifications that run by themselves, or zero if there are none.
+func (t BackupTarget) VerifyEvery() int {
+	if t.VerifyDays == VerifyMonthly {
+		return 30
+	}
+	return max(t.VerifyDays, 0)
+}
+
+// NextVerification returns when the target is verified next without a request, or zero. The first verification is a day
+// after the target was added. While backups are damaged, there is one each week, so that the alarm ends by itself. If a
+// clock was ahead, the verification is due now.
+func (t BackupTarget) NextVerification(now time.Time) time.Time {
+	last, days := t.Verified, t.VerifyEvery()
+	switch {
+	case days == 0:
+		return time.Time{}
+	case last.IsZero():
+		last, days = t.Added, 1
+	case t.Damage != "":
+		days = min(days, 7)
+	}
+	if last.Sub(now) >= WrongClock {
+		return now
+	}
+	return last.AddDate(0, 0, days)
 }
 
 // Place returns the folder or URL of a target, for people.

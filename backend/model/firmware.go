@@ -28,6 +28,19 @@ func (f Firmware) Validate() error {
 	return Errorf(Invalid, "a machine's firmware is bios, uefi or uefi-secure, not %.20q", f)
 }
 
+// BootFiles returns the kernel and the initial RAM disk of a machine that is started without a boot loader.
+func (v VM) BootFiles() (all []FileRef) {
+	if v.Boot == nil {
+		return nil
+	}
+	for _, f := range []FileRef{v.Boot.Kernel, v.Boot.Initrd} {
+		if f.SHA256 != "" {
+			all = append(all, f)
+		}
+	}
+	return all
+}
+
 // Volumes returns all volumes of a machine: its disks, then its NVRAM, then its TPM.
 func (v VM) Volumes() []VolumeID {
 	var all []VolumeID

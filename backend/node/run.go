@@ -26,6 +26,7 @@ import (
 	"drystone.example/drystone/backend/api"
 	"drystone.example/drystone/backend/auth"
 	"drystone.example/drystone/backend/base/atomicfile"
+	"drystone.example/drystone/backend/base/netguard"
 	"drystone.example/drystone/backend/block/server"
 	"drystone.example/drystone/backend/block/volume"
 	"drystone.example/drystone/backend/cluster/control"
@@ -280,7 +281,8 @@ func (n *node) buildAgent(ctx context.Context) error {
 
 // buildOperations makes the parts that carry out requests of the API and of other clusters.
 func (n *node) buildOperations() (err error) {
-	dial := replica.NewDialer(func(p model.Peer) *tls.Config { return n.keeper.PeerClient(p.ID, p.Roots) })
+	dial := replica.NewDialer(func(p model.Peer) *tls.Config { return n.keeper.PeerClient(p.ID, p.Roots) },
+		func(a netip.Addr) error { return netguard.Outside(n.meta.Local().Nodes())(a) })
 	n.operations, err = operations.New(operations.Config{
 		Dir: n.dir, Node: n.cfg, Record: n.meta, Agent: n.agent, Wire: n.wire, Dial: dial, Log: n.log,
 		Up: n.up, Seen: n.alive.state, Started: n.started, Reboot: n.reboot,

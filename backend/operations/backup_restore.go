@@ -13,12 +13,10 @@ import (
 	"drystone.example/drystone/backend/cluster/meta/state"
 	"drystone.example/drystone/backend/guest/cidata"
 	"drystone.example/drystone/backend/model"
+	"drystone.example/drystone/backend/protection/backup"
 	"drystone.example/drystone/backend/protection/depot"
 	"drystone.example/drystone/backend/protection/replica"
 )
-
-// restoreKind is the kind of the tasks that restore a machine from a backup.
-const restoreKind = "vm.restore"
 
 // RestoreBackup begins to make a machine from a backup, and returns the task. The machine appears only when all its
 // data has been compared with the backup.
@@ -43,7 +41,7 @@ func (s *Service) RestoreBackup(ctx context.Context, by model.Actor, spec schema
 	if err := s.mayKeepIdentity(ctx, view, from, spec); err != nil {
 		return schema.Task{}, err
 	}
-	return taskOf(s.Agent.Do(by, restoreKind, spec.Name, func(ctx context.Context, work *local.Work) error { //nolint:contextcheck // a task outlives the request
+	return taskOf(s.Agent.Do(by, backup.RestoreKind, spec.Name, func(ctx context.Context, work *local.Work) error { //nolint:contextcheck // a task outlives the request
 		vm, err := s.restore(ctx, by, from, spec, work)
 		if err != nil || !spec.Start {
 			return err
@@ -125,8 +123,8 @@ func (s *Service) restore(ctx context.Context, by model.Actor, from foundBackup,
 	if err := s.possible(ctx, view, cmd.Machine); err != nil { // before anything is written
 		return vm, err
 	}
-	var made []model.VolumeID
-	defer func() { s.deleteVolumes(ctx, by, made, err) }()
+	made := s.beginVolumes()
+	defer func() { made.end(ctx, by, err) }()
 	volumes := map[model.VolumeID]model.VolumeID{}
 	var before, total model.Bytes
 	for _, v := range b.Volumes {
@@ -150,7 +148,9 @@ func (s *Service) restore(ctx context.Context, by model.Actor, from foundBackup,
 		if err != nil {
 			return vm, err
 		}
-		made = append(made, vol.ID)
+		if err := made.add(vol.ID); err != nil {
+			return vm, err
+		}
 		volumes[v.Of] = vol.ID
 		if err := s.backups.Fill(ctx, d, v, vol.ID, func(done model.Bytes) { work.Progress(before+done, total) }); err != nil {
 			return vm, err
@@ -163,6 +163,9 @@ func (s *Service) restore(ctx context.Context, by model.Actor, from foundBackup,
 	}
 	cmd.Machine.NVRAM, cmd.Machine.TPM = volumes[cmd.Machine.NVRAM], volumes[cmd.Machine.TPM]
 	if err := s.mayKeepIdentity(ctx, view, from, spec); err != nil { // a cluster may have returned meanwhile
+		return vm, err
+	}
+	if err := made.keep(); err != nil {
 		return vm, err
 	}
 	return command.Apply(ctx, s.Record, by, cmd)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net/netip"
 	"path/filepath"
 	"slices"
@@ -12,19 +11,18 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"drystone.example/drystone/backend/agent/local"
 	"drystone.example/drystone/backend/api/schema"
+	"drystone.example/drystone/backend/base/netguard"
 	"drystone.example/drystone/backend/cluster/meta/command"
 	"drystone.example/drystone/backend/cluster/meta/state"
 	"drystone.example/drystone/backend/cluster/wire"
 	"drystone.example/drystone/backend/model"
 	"drystone.example/drystone/backend/protection/backup"
 	"drystone.example/drystone/backend/protection/depot"
-	"drystone.example/drystone/backend/transfer/fetch"
 )
-
-// verifyKind is the kind of the tasks that verify a backup target.
-const verifyKind = "backup.verify"
 
 // listTime bounds a request to a backup target while a user waits, and the time to open a target.
 const listTime = 45 * time.Second
@@ -45,6 +43,13 @@ func (s *Service) openDepot(ctx context.Context, t model.BackupTarget) (*depot.D
 		return nil, err
 	}
 	d, err := depot.Open(ctx, store, t.RecoveryKey)
+	var id depot.ID
+	if model.CodeOf(err) == model.NotFound && id.UnmarshalText([]byte(t.Depot)) == nil {
+		if again, lost := depot.Recover(ctx, store, t.RecoveryKey, id); lost == nil {
+			s.Log.Warn("backup target had lost the object that marks it, which was written again", "target", t.Name)
+			d, err = again, nil
+		}
+	}
 	if err != nil {
 		return nil, errors.Join(err, store.Close())
 	}
@@ -55,7 +60,7 @@ func (s *Service) openDepot(ctx context.Context, t model.BackupTarget) (*depot.D
 // folder must be in one of the folders that the node's configuration names.
 func (s *Service) openStore(ctx context.Context, t model.BackupTarget, create bool) (depot.Store, error) {
 	if t.Folder == "" {
-		return depot.OpenS3(t, func(a netip.Addr) error { return backupServer(a, s.Record.Local().Nodes()) })
+		return s.openBucket(ctx, t)
 	}
 	if err := s.exportDir(t.Folder); err != nil {
 		return nil, err
@@ -68,16 +73,59 @@ func (s *Service) openStore(ctx context.Context, t model.BackupTarget, create bo
 	return depot.OpenFolder(ctx, filepath.Dir(t.Folder), filepath.Base(t.Folder), create)
 }
 
-// backupServer returns an error for addresses that no S3 server can have: those of this server and of the cluster's
-// members, and link-local addresses, at which clouds offer credentials to machines.
-func backupServer(a netip.Addr, members []model.Node) error {
-	a = fetch.Destination(a)
-	member := slices.ContainsFunc(members, func(rec model.Node) bool {
-		own, err := netip.ParseAddr(rec.Address)
-		return err == nil && own.Unmap() == a
-	})
-	if !a.IsGlobalUnicast() || fetch.Translated(a) || member {
-		return model.Errorf(model.Denied, "backups cannot be sent to %s: the address belongs to this cluster, or cannot be that of a server", a)
+// openBucket opens the bucket of a backup target. All uploads of this node to the target share its limit.
+func (s *Service) openBucket(ctx context.Context, t model.BackupTarget) (*depot.S3, error) {
+	s.Agent.Reports(ctx) // with the addresses of the other nodes
+	bucket, err := depot.OpenS3(t, func(a netip.Addr) error { return backupServer(a, s.Record.Local().Nodes(), s.Agent.Addresses()...) })
+	if err == nil && t.Limit != 0 {
+		limit := s.sharedAt(t).limit
+		limit.SetLimit(rate.Limit(t.Limit))
+		bucket.Pace(limit)
+	}
+	return bucket, err
+}
+
+// BucketWarnings names the settings of a target's bucket that destroy backups or cost space.
+func (s *Service) BucketWarnings(ctx context.Context, t model.BackupTarget) []string {
+	if t.Folder != "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	bucket, err := s.openBucket(ctx, t)
+	if err != nil {
+		return nil
+	}
+	defer bucket.Close() //nolint:errcheck // it was only read
+	return bucket.Warnings(ctx)
+}
+
+// withOptions returns a backup target with other settings, or an error if it is not valid then.
+func withOptions(t model.BackupTarget, o schema.BackupTargetOptions) (_ model.BackupTarget, err error) {
+	if o.VerifyDays != nil {
+		t.VerifyDays = *o.VerifyDays
+	}
+	if o.Proxy != nil {
+		t.Proxy = *o.Proxy
+	}
+	if o.Limit != nil {
+		t.Limit = *o.Limit
+	}
+	if o.CA != nil {
+		if t.Authorities, err = depot.Authorities(*o.CA); err != nil {
+			return t, err
+		}
+	}
+	return t, t.Validate()
+}
+
+// backupServer returns an error for addresses that no S3 server can have. more has further addresses of the members.
+func backupServer(a netip.Addr, members []model.Node, more ...netip.Addr) error {
+	if a.IsLoopback() { // also in a cluster for development
+		return model.Errorf(model.Denied, "backups cannot be sent there: the address %s belongs to this node", a)
+	}
+	if err := netguard.Outside(members, more...)(a); err != nil {
+		return model.Errorf(model.Denied, "backups cannot be sent there: %w", err)
 	}
 	return nil
 }
@@ -96,7 +144,7 @@ func (s *Service) AddBackupTarget(ctx context.Context, by model.Actor, spec sche
 		ID: model.NewID[model.BackupTargetID](), Name: spec.Name, Folder: spec.Folder, URL: spec.URL, Region: spec.Region,
 		AccessKey: spec.AccessKey, SecretKey: model.NewSecret(spec.SecretKey), RecoveryKey: model.NewSecret(spec.RecoveryKey),
 	}
-	if err := t.Validate(); err != nil {
+	if t, err = withOptions(t, spec.BackupTargetOptions); err != nil {
 		return t, key, err
 	}
 	if other, err := view.FindBackupTarget(t.Name); err == nil {
@@ -122,6 +170,7 @@ func (s *Service) AddBackupTarget(ctx context.Context, by model.Actor, spec sche
 		err = s.checkElsewhere(ctx, t)
 	}
 	if err == nil {
+		t.Added = time.Now().UTC() // for the answer; the record takes the leader's time
 		_, err = s.Record.Apply(ctx, by, command.BackupTargetSet{
 			Target: t, SecretKey: command.Keep(t.SecretKey), RecoveryKey: command.Keep(t.RecoveryKey),
 		})
@@ -132,20 +181,25 @@ func (s *Service) AddBackupTarget(ctx context.Context, by model.Actor, spec sche
 	return t, key, err
 }
 
-// ChangeBackupTarget replaces the access key of a bucket, if the new key opens the backups.
-func (s *Service) ChangeBackupTarget(ctx context.Context, by model.Actor, t model.BackupTarget, change schema.BackupTargetChange) (model.BackupTarget, error) {
-	if t.Folder != "" {
-		return t, model.Errorf(model.Invalid, "the backup target %q is a folder, which has no access key", t.Name)
+// ChangeBackupTarget changes a backup target. A new key, proxy or authority must open the backups.
+func (s *Service) ChangeBackupTarget(ctx context.Context, by model.Actor, t model.BackupTarget, change schema.BackupTargetChange) (_ model.BackupTarget, err error) {
+	newKey := change.AccessKey != "" || change.SecretKey != ""
+	if newKey {
+		if t.Folder != "" {
+			return t, model.Errorf(model.Invalid, "the backup target %q is a folder, which has no access key", t.Name)
+		}
+		t.AccessKey, t.SecretKey = change.AccessKey, model.NewSecret(change.SecretKey)
 	}
-	t.AccessKey, t.SecretKey = change.AccessKey, model.NewSecret(change.SecretKey)
-	if err := t.Validate(); err != nil {
+	if t, err = withOptions(t, change.BackupTargetOptions); err != nil {
 		return t, err
 	}
-	d, err := s.openDepot(ctx, t)
-	if err != nil {
-		return t, err
+	if newKey || change.Proxy != nil || change.CA != nil {
+		d, err := s.openDepot(ctx, t)
+		if err != nil {
+			return t, err
+		}
+		defer d.Close() //nolint:errcheck // it was only read
 	}
-	defer d.Close() //nolint:errcheck // it was only read
 	_, err = s.Record.Apply(ctx, by, command.BackupTargetSet{
 		Target: t, SecretKey: command.Keep(t.SecretKey), RecoveryKey: command.Keep(t.RecoveryKey),
 	})
@@ -154,28 +208,8 @@ func (s *Service) ChangeBackupTarget(ctx context.Context, by model.Actor, t mode
 
 // VerifyBackupTarget begins to read and check all data at a backup target, and returns the task.
 func (s *Service) VerifyBackupTarget(_ context.Context, by model.Actor, t model.BackupTarget) (schema.Task, error) {
-	return taskOf(s.Agent.Do(by, verifyKind, t.Name, func(ctx context.Context, work *local.Work) error { //nolint:contextcheck // a task outlives the request
-		d, err := s.openDepot(ctx, t)
-		if err != nil {
-			return err
-		}
-		defer d.Close() //nolint:errcheck // only marks were written
-		findings, err := d.Verify(ctx, work.Progress)
-		if err != nil {
-			return err
-		}
-		found := command.BackupVerified{Target: t.ID}
-		damage := damages(findings)
-		if damage != nil {
-			found.Damage = local.Sentence(damage)
-		}
-		if _, err := s.Record.Apply(ctx, by, found); err != nil {
-			return errors.Join(damage, err)
-		}
-		for _, f := range findings {
-			s.Log.Warn("object of a backup target is damaged", "target", t.Name, "object", f.Object, "missing", f.Missing, "backups", len(f.Backups))
-		}
-		return damage
+	return taskOf(s.Agent.Do(by, backup.VerifyKind, t.Name, func(ctx context.Context, work *local.Work) error { //nolint:contextcheck // a task outlives the request
+		return s.backups.Verify(ctx, by, t, work.Progress)
 	})), nil
 }
 
@@ -183,6 +217,7 @@ func (s *Service) VerifyBackupTarget(_ context.Context, by model.Actor, t model.
 type atTarget struct {
 	backups shared[[]depot.Listed]
 	usage   shared[schema.BackupUsage]
+	limit   *rate.Limiter
 }
 
 type atTargets struct {
@@ -195,7 +230,7 @@ func (s *Service) sharedAt(t model.BackupTarget) *atTarget {
 	view := s.Record.Local()
 	s.targets.mu.Lock()
 	defer s.targets.mu.Unlock()
-	now := map[model.BackupTargetID]*atTarget{t.ID: {}}
+	now := map[model.BackupTargetID]*atTarget{t.ID: {limit: rate.NewLimiter(rate.Inf, depot.SendMost)}}
 	for id, work := range s.targets.by {
 		if _, gone := view.BackupTarget(id); gone == nil {
 			now[id] = work
@@ -264,33 +299,6 @@ func (s *Service) DeleteBackup(ctx context.Context, by model.Actor, t model.Back
 		return err
 	}
 	return d.Delete(ctx, b.VM, b.ID)
-}
-
-// damages returns an error that names the damaged backups, or nil.
-func damages(findings []depot.Finding) error {
-	const most = 20
-	if len(findings) == 0 {
-		return nil
-	}
-	var names []string
-	for _, f := range findings {
-		for _, h := range f.Backups {
-			name := cmp.Or(h.Name, h.VM.String()) + "@" + cmp.Or(h.Snapshot, h.ID.String())
-			if !slices.Contains(names, name) {
-				names = append(names, name)
-			}
-		}
-	}
-	what := fmt.Sprintf("damaged or missing objects: %d, the first is %s", len(findings), findings[0].Object)
-	if len(names) == 0 {
-		return model.Errorf(model.Corrupt, "%s; no backup needs them", what)
-	}
-	more := ""
-	if len(names) > most {
-		more = fmt.Sprintf(" and %d more", len(names)-most)
-		names = names[:most]
-	}
-	return model.Errorf(model.Corrupt, "%s; these backups cannot be restored whole: %s%s", what, strings.Join(names, ", "), more)
 }
 
 // ListBackups lists the backups of one machine or of all, at one target or at all.

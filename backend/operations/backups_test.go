@@ -1,14 +1,15 @@
 package operations
 
 import (
+	"fmt"
+	"net"
 	"net/netip"
-	"strings"
 	"testing"
 
 	"drystone.example/drystone/backend/api/schema"
+	"drystone.example/drystone/backend/base/netguard"
 	"drystone.example/drystone/backend/model"
 	"drystone.example/drystone/backend/node/config"
-	"drystone.example/drystone/backend/protection/depot"
 )
 
 // A folder for backups must be directly in a folder that the node's configuration names, as for exports.
@@ -72,26 +73,27 @@ func TestBackupServer(t *testing.T) {
 		"10.0.0.9": "", "192.168.1.5": "", "1.1.1.1": "", "fd00::9": "", "64:ff9b::1.1.1.1": "",
 		"10.0.0.1": model.Denied, "fd00::2": model.Denied, "127.0.0.1": model.Denied, "::1": model.Denied, "0.0.0.0": model.Denied,
 		"169.254.169.254": model.Denied, "fe80::1": model.Denied, "64:ff9b::a9fe:a9fe": model.Denied, "64:ff9b::10.0.0.1": model.Denied, "64:ff9b:1::1.1.1.1": model.Denied, "224.0.0.1": model.Denied,
+		"192.168.7.2": model.Denied, "fd00:ec2::254": model.Denied, "100.100.100.200": model.Denied,
 	} {
-		if err := backupServer(netip.MustParseAddr(address), members); model.CodeOf(err) != want {
+		if err := backupServer(netip.MustParseAddr(address), members, netip.MustParseAddr("192.168.7.2")); model.CodeOf(err) != want {
 			t.Errorf("%s: got %v, want %q", address, err, want)
 		}
 	}
 }
 
-// A finding names the backups that need the damaged data; of many, the first ones.
-func TestDamages(t *testing.T) {
-	if err := damages(nil); err != nil {
-		t.Errorf("nothing damaged: %v", err)
+// A guest that claims the address of a node does not count as ready because the node answers.
+func TestProbeAvoidsNodes(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
 	}
-	f := depot.Finding{Object: "packs/ab/abcd"}
-	if err := damages([]depot.Finding{f}); model.CodeOf(err) != model.Corrupt || !strings.Contains(err.Error(), "no backup needs them") {
-		t.Errorf("damage that nobody needs: %v", err)
-	}
-	for range 30 {
-		f.Backups = append(f.Backups, depot.Head{Name: "web", Snapshot: strings.Repeat("s", len(f.Backups)+1)})
-	}
-	if err := damages([]depot.Finding{f, f}); !strings.Contains(err.Error(), "web@s, web@ss,") || !strings.Contains(err.Error(), "and 10 more") {
-		t.Errorf("many: %v", err)
+	defer l.Close()
+	at := netip.MustParseAddrPort(l.Addr().String())
+	vm, heard := model.VM{NICs: []model.NIC{{MAC: "52:54:00:00:00:01"}}}, map[model.MAC]netip.Addr{"52:54:00:00:00:01": at.Addr()}
+	for node, ready := range map[string]bool{"127.0.0.1": false, "127.0.0.2": true} {
+		err := probePort(t.Context(), vm, model.Probe(fmt.Sprintf("tcp:%d", at.Port())), heard, netguard.Outside([]model.Node{{Address: node}}))
+		if (err == nil) != ready {
+			t.Errorf("beside a node at %s: %v", node, err)
+		}
 	}
 }

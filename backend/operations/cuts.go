@@ -169,7 +169,7 @@ func (s *Service) deleteSnapshots(ctx context.Context, name string) error {
 	return nil
 }
 
-// cuts has the names of the temporary snapshots that tasks of this daemon use now.
+// cuts has the names of the temporary snapshots and of the unfinished volumes that tasks of this daemon use now.
 type cuts struct {
 	mu  sync.Mutex // nothing blocks under it
 	all map[string]bool
@@ -196,7 +196,7 @@ func (c *cuts) has(name string) bool {
 	return c.all[name]
 }
 
-// sweepCuts deletes leftover snapshots of exports and backups, until ctx ends.
+// sweepCuts deletes leftover snapshots of exports and backups, and leftover volumes of restores, until ctx ends.
 func (s *Service) sweepCuts(ctx context.Context) {
 	for {
 		for _, prefix := range cutPrefixes {
@@ -207,6 +207,7 @@ func (s *Service) sweepCuts(ctx context.Context) {
 				}
 			}
 		}
+		s.sweepVolumes(ctx)
 		select {
 		case <-time.After(sweepAgain):
 		case <-ctx.Done():

@@ -8,6 +8,7 @@ import (
 
 	"drystone.example/drystone/backend/agent/guests"
 	"drystone.example/drystone/backend/api/schema"
+	"drystone.example/drystone/backend/base/netguard"
 	"drystone.example/drystone/backend/cluster/meta/command"
 	"drystone.example/drystone/backend/cluster/meta/state"
 	"drystone.example/drystone/backend/cluster/placement"
@@ -170,7 +171,8 @@ func (s *Service) ResolveFailover(ctx context.Context, by model.Actor, f model.F
 const probeTime = 2 * time.Second
 
 // probe returns why a machine is not ready yet, or nil. It connects only to an address that was learnt from packets
-// on the machine's bridge, never to one that the guest's agent reports.
+// on the machine's bridge, never to one that the guest's agent reports. A guest can forge these packets too, so the
+// addresses of the nodes are refused.
 func (s *Service) probe(ctx context.Context, vm model.VM, p model.Probe) error {
 	usage := s.Agent.Reports(ctx)[vm.Node]
 	if p == model.ProbeAgent {
@@ -179,16 +181,21 @@ func (s *Service) probe(ctx context.Context, vm model.VM, p model.Probe) error {
 		}
 		return nil
 	}
+	return probePort(ctx, vm, p, usage.Heard, netguard.Outside(s.Record.Local().Nodes(), s.Agent.Addresses()...))
+}
+
+// probePort connects to the port of a probe, at the addresses that were heard from a machine's network cards.
+func probePort(ctx context.Context, vm model.VM, p model.Probe, heard map[model.MAC]netip.Addr, allowed netguard.Check) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
 	err := model.Errorf(model.Unavailable, "no address of the machine was seen on a bridge")
 	for _, nic := range vm.NICs {
-		ip := usage.Heard[nic.MAC]
+		ip := heard[nic.MAC]
 		if !ip.IsValid() {
 			continue
 		}
 		to := netip.AddrPortFrom(ip, uint16(p.Port()))
-		conn, e := (&net.Dialer{}).DialContext(ctx, "tcp", to.String())
+		conn, e := (&net.Dialer{Control: netguard.Control(allowed)}).DialContext(ctx, "tcp", to.String())
 		if e == nil {
 			return conn.Close()
 		}

@@ -1,12 +1,14 @@
 package cluster
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"drystone.example/drystone/tests/internal/devcluster"
@@ -56,6 +58,7 @@ func TestBackup(t *testing.T) {
 			t.Errorf("the second backup sends %d bytes, the first %d", all[1].Sent, all[0].Sent)
 		}
 		c.revertsToBackups(all, sums)
+		c.editsTarget(place)
 		c.must("vm", "protect", "web", "--schedule", "often", "--backup", "nas")
 		if r := c.run("backup", "target", "remove", "nas", "--yes"); r.status != 1 || !strings.Contains(r.errs, "web") {
 			t.Errorf("a target that a machine needs: %v", r)
@@ -111,6 +114,42 @@ func TestBackup(t *testing.T) {
 	if c.first("again-disk1") != c.first("web-disk1") {
 		t.Error("the backup after a loss of data at the target is restored as something else")
 	}
+	c.forgetsInterruptedRestore(place)
+}
+
+// editsTarget changes the settings of a target in a folder, which has lost the object that marks it.
+func (c *cluster) editsTarget(place string) {
+	c.t.Helper()
+	if err := os.Remove(filepath.Join(place, "drystone-backup.json")); err != nil {
+		c.t.Fatal(err)
+	}
+	c.must("backup", "list", "--from", "nas") // writes the object again, which the next cluster needs
+	if r := c.run("backup", "target", "edit", "nas", "--limit", "2M"); r.status != 1 || !strings.Contains(r.errs, "only for a bucket") {
+		c.t.Errorf("a limit for a folder: %v", r)
+	}
+	c.must("backup", "target", "edit", "nas", "--verify-days", "90")
+	if list := c.must("backup", "target", "list"); !strings.Contains(list, "every 90 days") {
+		c.t.Errorf("the targets are:\n%s", list)
+	}
+}
+
+// forgetsInterruptedRestore kills a node while its restore waits for the target. The node then deletes the unfinished volumes.
+func (c *cluster) forgetsInterruptedRestore(place string) {
+	c.t.Helper()
+	packs, _ := filepath.Glob(filepath.Join(place, "packs", "*", "*"))
+	for _, pack := range packs { // a pipe without a writer never answers
+		if err := errors.Join(os.Remove(pack), syscall.Mkfifo(pack, 0o600)); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	begun := func() bool { return strings.Contains(c.must("volume", "list"), "half-disk1") }
+	c.must("backup", "restore", "web", "half", "--no-wait")
+	eventually(c.t, patience, "the restore has begun", func() bool {
+		return begun() && get[volume](c, "volume", "show", "half-disk1").Holder != ""
+	})
+	c.must("dev", "kill", "node1")
+	c.must("dev", "start", "node1")
+	eventually(c.t, patience, "the unfinished volume is deleted", func() bool { return !begun() })
 }
 
 // revertsToBackups reverts a machine to the older of two backups, and then back to its previous state.

@@ -40,5 +40,8 @@ func New(n *local.Node, v *volumes.Agent, e *exports.Agent, cfg Config) *Agent {
 	return a
 }
 
-// Start removes the files of imports that ended with an earlier daemon.
-func (a *Agent) Start() { a.sweepScratch() }
+// Start removes the files of imports that ended with an earlier daemon, and begins to sweep the boot files.
+func (a *Agent) Start() {
+	a.sweepScratch()
+	a.Work.Go(a.runSweeps)
+}

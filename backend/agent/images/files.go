@@ -185,6 +185,13 @@ func (a *Agent) HasFile(digest string) bool {
 	return err == nil
 }
 
+// NeedFile is like HasFile, and keeps the file for a machine that is not in the record yet (see unneededFor).
+func (a *Agent) NeedFile(digest string) bool {
+	path, err := a.files.Path(digest)
+	now := time.Now()
+	return err == nil && os.Chtimes(path, now, now) == nil
+}
+
 // BootFile returns the path of a boot file on this node. The node fetches the file if necessary.
 func (a *Agent) BootFile(ctx context.Context, ref model.FileRef) (path string, err error) {
 	return a.Fetch(ctx, ref)
@@ -213,7 +220,7 @@ func (a *Agent) PutFile(ctx context.Context, digest string, body io.Reader) (mod
 }
 
 func (a *Agent) handleFile(ctx context.Context, peer model.NodeID, ref model.FileRef) (wire.None, error) {
-	if _, err := a.files.Path(ref.SHA256); model.CodeOf(err) != model.NotFound {
+	if err := validDigest(ref.SHA256); err != nil || a.NeedFile(ref.SHA256) {
 		return wire.None{}, err
 	}
 	return wire.None{}, a.fetchFrom(ctx, peer, ref.SHA256)

@@ -55,6 +55,7 @@ type Node struct {
 
 	savingTasks sync.Mutex // held while the tasks are saved
 	reports     reports
+	addresses   ownAddresses
 	parts       []func(context.Context, *Report) // add their parts to the node's report
 }
 

@@ -5,8 +5,10 @@ import (
 	"maps"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"drystone.example/drystone/backend/base/netguard"
 	"drystone.example/drystone/backend/block/volume"
 	"drystone.example/drystone/backend/cluster/meta/state"
 	"drystone.example/drystone/backend/cluster/placement"
@@ -35,6 +37,8 @@ type Report struct {
 	Volumes      map[model.VolumeID]model.Bytes `json:"volumes"`          // this node's share of the space of each volume
 	Holds        map[model.VolumeID]HoldStatus  `json:"holds"`
 	Tasks        []Task                         `json:"tasks"`
+
+	Addresses []netip.Addr `json:"addresses,omitempty"` // of all network interfaces of the node
 
 	// Short is how much space the file system of the node's record lacks of its reserve.
 	Short model.Bytes `json:"short_bytes,omitempty"`
@@ -190,6 +194,33 @@ func (n *Node) Short() map[model.NodeID]model.Bytes {
 	return out
 }
 
+// Addresses returns the addresses of all network interfaces of all nodes, by their last reports.
+func (n *Node) Addresses() (list []netip.Addr) {
+	for _, u := range n.reports.all() {
+		list = append(list, u.Addresses...)
+	}
+	return list
+}
+
+// ownAddresses keeps the addresses of this node for a minute, because a node with many guests has many interfaces to list.
+type ownAddresses struct {
+	last atomic.Pointer[listedAddresses]
+}
+
+type listedAddresses struct {
+	list []netip.Addr
+	at   time.Time
+}
+
+func (o *ownAddresses) get() []netip.Addr {
+	last := o.last.Load()
+	if last == nil || time.Since(last.at) > time.Minute {
+		last = &listedAddresses{netguard.Own(), time.Now()}
+		o.last.Store(last)
+	}
+	return last.list
+}
+
 // addSlowDisk adds one holder's report about a slow disk to the reports of the other holders.
 func addSlowDisk(all model.Slowness, s volume.Slow) model.Slowness {
 	all.Volumes++
@@ -273,7 +304,7 @@ func (n *Node) Describe(part func(context.Context, *Report)) { n.parts = append(
 func (n *Node) report(ctx context.Context) Report {
 	out := Report{
 		Version: model.Version, CPUs: n.CPUs, Memory: n.Memory, Reboots: n.Reboots,
-		Tasks: n.Tasks.List(), Short: n.missingRoom(), Holds: map[model.VolumeID]HoldStatus{},
+		Tasks: n.Tasks.List(), Short: n.missingRoom(), Holds: map[model.VolumeID]HoldStatus{}, Addresses: n.addresses.get(),
 	}
 	if busy, all, err := metrics.Processors(ctx); err == nil { // otherwise they stay unknown
 		out.Busy, out.Clock = busy, all

@@ -26,6 +26,9 @@ func (s *Service) AddBackupTarget(ctx context.Context, by model.Actor, spec sche
 	return t, key, nil
 }
 
+// BucketWarnings finds nothing.
+func (s *Service) BucketWarnings(context.Context, model.BackupTarget) []string { return nil }
+
 // ChangeBackupTarget records the key. It does not try it.
 func (s *Service) ChangeBackupTarget(ctx context.Context, by model.Actor, t model.BackupTarget, change schema.BackupTargetChange) (model.BackupTarget, error) {
 	t.AccessKey = change.AccessKey

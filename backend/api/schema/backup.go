@@ -18,6 +18,21 @@ type BackupTarget struct {
 	Added     time.Time            `json:"added"`
 	Verified  *time.Time           `json:"verified,omitempty" doc:"when all backups there were last verified; absent: never"`
 	Damage    string               `json:"damage,omitempty" doc:"the damage that the last verification found; absent: none"`
+
+	VerifyDays       int        `json:"verify_days" doc:"days between two verifications that run by themselves; -1: there are none"`
+	NextVerification *time.Time `json:"next_verification,omitempty" doc:"absent: only on request"`
+
+	Proxy string      `json:"proxy,omitempty" doc:"absent: the nodes reach the S3 server directly"`
+	OwnCA bool        `json:"own_ca,omitempty" doc:"authorities of your own are trusted for the S3 server"`
+	Limit model.Bytes `json:"limit_bytes,omitempty" doc:"bytes per second that each node sends at most; absent: no limit"`
+}
+
+// BackupTargetOptions are the settings of a backup target that can be changed at any time. Absent ones stay as they are.
+type BackupTargetOptions struct {
+	VerifyDays *int         `json:"verify_days,omitempty" minimum:"-1" maximum:"365" doc:"days between two verifications that run by themselves; -1: none; 0: the default, 30"`
+	Proxy      *string      `json:"proxy,omitempty" maxLength:"500" doc:"http://SERVER:PORT of a proxy for the S3 server; empty: none"`
+	CA         *string      `json:"ca,omitempty" maxLength:"65536" doc:"certificates of authorities that are trusted for the S3 server, as PEM; empty: only those of the system"`
+	Limit      *model.Bytes `json:"limit_bytes,omitempty" minimum:"0" doc:"bytes per second that each node sends to the S3 server at most; 0: no limit"`
 }
 
 // A BackupUsage is how much is at a backup target.
@@ -28,6 +43,8 @@ type BackupUsage struct {
 
 // A BackupTargetSpec asks for a backup target.
 type BackupTargetSpec struct {
+	BackupTargetOptions
+
 	Name        string `json:"name" minLength:"1" maxLength:"63"`
 	Folder      string `json:"folder,omitempty" maxLength:"1024" doc:"absolute path below a folder that export_dirs lists in node.json of each node"`
 	URL         string `json:"url,omitempty" maxLength:"500" doc:"https://SERVER/BUCKET or https://SERVER/BUCKET/PREFIX"`
@@ -37,17 +54,20 @@ type BackupTargetSpec struct {
 	RecoveryKey string `json:"recovery_key,omitempty" maxLength:"256" doc:"recovery key of existing backups at the target; absent: there are no backups"`
 }
 
-// A BackupTargetChange replaces the access key of a bucket.
+// A BackupTargetChange changes the settings of a backup target, or replaces the access key of a bucket.
 type BackupTargetChange struct {
-	AccessKey string `json:"access_key" minLength:"1" maxLength:"256"`
-	SecretKey string `json:"secret_key" minLength:"1" maxLength:"256" doc:"secret of the access key; no answer contains it"`
+	BackupTargetOptions
+
+	AccessKey string `json:"access_key,omitempty" maxLength:"256" doc:"absent: the key stays"`
+	SecretKey string `json:"secret_key,omitempty" maxLength:"256" doc:"secret of the access key; no answer contains it"`
 }
 
 // A NewBackupTarget is a backup target that was just added.
 type NewBackupTarget struct {
 	BackupTarget
 
-	RecoveryKey string `json:"recovery_key,omitempty" doc:"opens the backups on any cluster; no other answer contains it; absent: the request contained it"`
+	RecoveryKey string   `json:"recovery_key,omitempty" doc:"opens the backups on any cluster; no other answer contains it; absent: the request contained it"`
+	Warnings    []string `json:"warnings,omitempty" doc:"settings of the bucket that destroy backups or cost space"`
 }
 
 // A Backup is a machine at one moment, at a backup target.

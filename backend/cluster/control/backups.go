@@ -21,7 +21,7 @@ func backupAlarm(view *state.View, p model.Protection, interval time.Duration, n
 		return a, false
 	}
 	a = model.Alarm{Code: "backup_failed", Severity: model.Warning, Object: "vm " + p.VM.String()}
-	newest, late := "there is no backup yet", now.Sub(b.Since) > firstCopy
+	newest, late := "there is no backup yet", isOld(b.Since, now, firstCopy)
 	if !b.SentOf.IsZero() {
 		newest = "the newest backup is from " + dated(b.SentOf, now)
 		late = isOld(b.SentOf, now, behindMost*interval+spread+interval)
@@ -30,9 +30,27 @@ func backupAlarm(view *state.View, p model.Protection, interval time.Duration, n
 	return a, b.Problem != "" || late
 }
 
-// damaged returns the alarms for backup targets that were damaged at their last verification.
-func damaged(view *state.View) (alarms []model.Alarm) {
+// A verification may take verifyMost. After its start, a daemon has verifyAfterStart for those that are overdue, such as
+// after an upgrade.
+const (
+	verifyMost       = 7 * 24 * time.Hour
+	verifyAfterStart = 24 * time.Hour
+)
+
+// targetAlarms returns the alarms for backup targets that are damaged, or whose verification is overdue. started is when this
+// daemon started.
+func targetAlarms(view *state.View, started, now time.Time) (alarms []model.Alarm) {
 	for _, t := range view.BackupTargets() {
+		if next := t.NextVerification(now); !next.IsZero() && now.Sub(next) > verifyMost {
+			a := model.Alarm{
+				Code: "backups_unverified", Severity: model.Warning, Object: "backup target " + t.ID.String(),
+				Text: fmt.Sprintf("the verification of the backups at %s was due at %s, and has not succeeded; to see why, run: drystone backup target verify %s",
+					t.Name, dated(next, now), t.Name),
+			}
+			if _, noted := view.Condition(alarmKey(a)); noted || now.Sub(started) > verifyAfterStart {
+				alarms = append(alarms, a)
+			}
+		}
 		if t.Damage != "" {
 			alarms = append(alarms, model.Alarm{
 				Code: "backups_damaged", Severity: model.Serious, Object: "backup target " + t.ID.String(),

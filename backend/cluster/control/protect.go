@@ -31,7 +31,7 @@ const (
 // FirstSchedules returns the schedules of a new cluster.
 func FirstSchedules() []model.Schedule {
 	of := func(name string, rules ...model.ScheduleRule) model.Schedule {
-		return model.Schedule{ID: model.NewID[model.ScheduleID](), Name: name, Rules: rules}
+		return model.Schedule{ID: model.NewID[model.ScheduleID](), Name: name, Zone: schedule.LocalZone(), Rules: rules}
 	}
 	week := model.ScheduleRule{When: "FREQ=WEEKLY;BYDAY=SU", Keep: 8}
 	return []model.Schedule{
@@ -52,7 +52,7 @@ func (c *Control) protect(ctx context.Context, view *state.View) error {
 		_, err := c.cfg.Meta.Apply(ctx, model.System, command.ScheduleSet{Schedules: FirstSchedules(), First: true})
 		return err
 	}
-	list, alarms := view.Protections(), damaged(view)
+	list, alarms := view.Protections(), targetAlarms(view, c.began, time.Now())
 	if len(list) == 0 {
 		c.setProtectionAlarms(alarms)
 		return c.expire(ctx, view, nil)

@@ -119,7 +119,7 @@ var printed = map[string]string{
 
 	"backup target add":    "NewBackupTarget",
 	"backup target list":   "ListBackupTarget",
-	"backup target edit":   "Message",
+	"backup target edit":   "BackupTarget",
 	"backup target verify": "Task",
 	"backup target remove": "Message",
 	"backup now":           "Task",

@@ -69,10 +69,11 @@ func (m *Maker) queue(at model.BackupTargetID) *outbox.Queue {
 	return m.queues[at]
 }
 
-// Run makes backups of scheduled snapshots until ctx ends.
+// Run makes backups of scheduled snapshots and verifies the targets, until ctx ends.
 func (m *Maker) Run(ctx context.Context) error {
 	var work sync.WaitGroup
 	defer work.Wait()
+	work.Go(func() { m.runVerifications(ctx) })
 	for {
 		for _, p := range m.due(m.Meta.Local()) {
 			work.Go(func() {
@@ -88,7 +89,7 @@ func (m *Maker) Run(ctx context.Context) error {
 	}
 }
 
-// due returns the machines to back up now, those with the oldest backups first. It enters them in the queue, and the
+// due returns the machines to back up now, those that have waited longest first. It enters them in the queue, and the
 // caller must call ended for each.
 func (m *Maker) due(view *state.View) (list []model.Protection) {
 	for _, p := range view.Protections() {
@@ -100,7 +101,8 @@ func (m *Maker) due(view *state.View) (list []model.Protection) {
 			list = append(list, p)
 		}
 	}
-	slices.SortStableFunc(list, func(a, b model.Protection) int { return a.Backups.SentOf.Compare(b.Backups.SentOf) })
+	served := func(p model.Protection) time.Time { return m.queue(p.Backups.Target).Served(p.VM, p.Backups.SentOf) }
+	slices.SortStableFunc(list, func(a, b model.Protection) int { return served(a).Compare(served(b)) })
 	return slices.DeleteFunc(list, func(p model.Protection) bool { return !m.queue(p.Backups.Target).Begin(p.VM, p.Backups.Sent == 0) })
 }
 

@@ -48,7 +48,7 @@ func (m *Maker) Fill(ctx context.Context, d *depot.Depot, v depot.Volume, into m
 
 // KeepFile fetches a boot file of a backup, if this cluster does not have it.
 func (m *Maker) KeepFile(ctx context.Context, d *depot.Depot, v depot.Volume) (err error) {
-	if m.Agent.Images.HasFile(v.File) {
+	if m.Agent.Images.NeedFile(v.File) {
 		return nil
 	}
 	if err := os.MkdirAll(m.Scratch, 0o700); err != nil {

@@ -62,17 +62,12 @@ func (m *Maker) Write(ctx context.Context, at model.BackupTargetID, d *depot.Dep
 			From:   &snapshot{Source: m.Agent.Volumes.OpenSource(id), snap: snap.ID, size: int64(snap.Size)}, //nolint:contextcheck // the deferred function above closes it
 		})
 	}
-	if vm.Boot != nil {
-		for _, ref := range []model.FileRef{vm.Boot.Kernel, vm.Boot.Initrd} {
-			if ref.SHA256 == "" {
-				continue
-			}
-			f, err := m.bootFile(ctx, ref)
-			if err != nil {
-				return h, err
-			}
-			inputs = append(inputs, depot.Input{Volume: depot.Volume{File: ref.SHA256, Size: model.Bytes(f.size)}, From: f})
+	for _, ref := range vm.BootFiles() {
+		f, err := m.bootFile(ctx, ref)
+		if err != nil {
+			return h, err
 		}
+		inputs = append(inputs, depot.Input{Volume: depot.Volume{File: ref.SHA256, Size: model.Bytes(f.size)}, From: f})
 	}
 	have := func(id model.SnapshotID) bool { _, err := view.Snapshot(id); return err == nil }
 	h, err = d.Write(ctx, b, inputs, have, func(done model.Bytes) { progress(done, total) })

@@ -35,36 +35,76 @@ type Depot struct {
 
 // Create makes a new depot in a store. If the store has one already, Create fails with model.Conflict.
 func Create(ctx context.Context, store Store, key model.Secret) (*Depot, error) {
-	d := &Depot{store: store, id: newID()}
-	var err error
-	if d.vault, err = newVault(key, d.id); err != nil {
-		return nil, err
-	}
-	l, err := d.vault.object(formatName)
+	d, err := newDepot(store, key, newID())
 	if err != nil {
 		return nil, err
+	}
+	if err := d.writeFormat(ctx); err != nil {
+		return nil, err
+	}
+	return d, nil
+}
+
+func newDepot(store Store, key model.Secret, id ID) (*Depot, error) {
+	v, err := newVault(key, id)
+	return &Depot{store: store, vault: v, id: id}, err
+}
+
+// Recover opens a depot that has lost its format object, and writes that object again. It is the oldest one, so a rule that
+// deletes old objects takes it first. The store must have a backup of this depot. Otherwise it may be another place, such
+// as the mount point of a share that is not mounted, and Recover fails with model.NotFound.
+func Recover(ctx context.Context, store Store, key model.Secret, id ID) (*Depot, error) {
+	d, err := newDepot(store, key, id)
+	if err != nil {
+		return nil, err
+	}
+	objects, err := store.List(ctx, backups)
+	if err != nil {
+		return nil, err
+	}
+	for _, o := range objects[:min(len(objects), headsOnce)] {
+		l, err := d.readHead(ctx, backups, o)
+		if err != nil {
+			return nil, err
+		}
+		if l.VM == 0 || l.Err != nil {
+			continue
+		}
+		if err := d.writeFormat(ctx); err != nil && model.CodeOf(err) != model.Conflict { // another node may have been first
+			return nil, err
+		}
+		return Open(ctx, store, key)
+	}
+	return nil, errNoDepot
+}
+
+// writeFormat marks the store as this depot. If the store has a depot already, it fails with model.Conflict.
+func (d *Depot) writeFormat(ctx context.Context) error {
+	l, err := d.vault.object(formatName)
+	if err != nil {
+		return err
 	}
 	text, err := json.MarshalIndent(format{formatKind, formatVersion, d.id, l.seal(nil, d.id[:])}, "", "  ")
 	if err != nil {
-		return nil, fmt.Errorf("encode the format: %w", err)
+		return fmt.Errorf("encode the format: %w", err)
 	}
-	// Some S3 servers overwrite an object that exists. So Create looks before it writes, and afterwards.
-	if _, err := readFormat(ctx, store); model.CodeOf(err) != model.NotFound {
+	// Some S3 servers overwrite an object that exists. So the store is read before the write, and afterwards.
+	if _, err := readFormat(ctx, d.store); model.CodeOf(err) != model.NotFound {
 		if err == nil || model.CodeOf(err) == model.Corrupt || model.CodeOf(err) == model.Invalid {
 			err = model.Errorf(model.Conflict, "this folder or bucket is a backup target already; attach it with its recovery key")
 		}
-		return nil, err
+		return err
 	}
-	if err := store.Create(ctx, formatName, append(text, '\n')); err != nil && model.CodeOf(err) != model.Conflict {
-		return nil, err
+	if err := d.store.Create(ctx, formatName, append(text, '\n')); err != nil && model.CodeOf(err) != model.Conflict {
+		return err
 	}
-	switch f, err := readFormat(ctx, store); { // if the answer was lost, the repeated request had a conflict with itself
+	switch f, err := readFormat(ctx, d.store); { // if the answer was lost, the repeated request had a conflict with itself
 	case err != nil:
-		return nil, err
+		return err
 	case f.ID != d.id:
-		return nil, model.Errorf(model.Conflict, "another cluster has just made this folder or bucket its backup target; attach it with its recovery key")
+		return model.Errorf(model.Conflict, "another cluster has just made this folder or bucket its backup target; attach it with its recovery key")
 	}
-	return d, nil
+	return nil
 }
 
 // Open opens an existing depot. With a wrong key it fails with model.Denied.
@@ -73,8 +113,8 @@ func Open(ctx context.Context, store Store, key model.Secret) (*Depot, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &Depot{store: store, id: f.ID}
-	if d.vault, err = newVault(key, d.id); err != nil {
+	d, err := newDepot(store, key, f.ID)
+	if err != nil {
 		return nil, err
 	}
 	l, err := d.vault.object(formatName)
@@ -87,11 +127,13 @@ func Open(ctx context.Context, store Store, key model.Secret) (*Depot, error) {
 	return d, nil
 }
 
+var errNoDepot = model.Errorf(model.NotFound,
+	"this folder or bucket is not a backup target; if it is a network share, check whether it is mounted")
+
 func readFormat(ctx context.Context, store Store) (f format, err error) {
 	text, err := store.Read(ctx, formatName, 0, formatMost)
 	if model.CodeOf(err) == model.NotFound {
-		return f, model.Errorf(model.NotFound,
-			"this folder or bucket is not a backup target; if it is a network share, check whether it is mounted")
+		return f, errNoDepot
 	}
 	if err != nil {
 		return f, err

@@ -6,30 +6,22 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
-	"net/netip"
 	"slices"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"golang.org/x/sync/errgroup"
-	"golang.org/x/sys/unix"
+	"golang.org/x/time/rate"
 
+	"drystone.example/drystone/backend/base/netguard"
 	"drystone.example/drystone/backend/model"
 )
 
 const (
-	dialTime = 10 * time.Second
-	// stallTime is how long a request may make no progress. Many uploads may share a slow line.
-	stallTime = 2 * time.Minute
-	// unsentMost is how much data the kernel keeps that it has not sent yet. With more, it would seem that a slow upload had
-	// ended, and that the server did not answer.
-	unsentMost = 128 << 10
 	// requestTime is how long a request may take. A pack takes that long at 800 bytes per second.
 	requestTime = 6 * time.Hour
 	// tries is how many times the library sends a request within a second.
@@ -48,41 +40,23 @@ type S3 struct {
 	bucket string
 	prefix string        // empty, or ends with a slash
 	first  time.Duration // pause before a request is repeated
+	limit  *rate.Limiter // nil: there is none
 
 	answered atomic.Bool // the server has carried out a request
 	plain    atomic.Bool // the server refuses conditional writes
 }
 
-// OpenS3 returns a Store for a bucket. allowed checks each address before a connection, after names were
-// resolved and at each redirect. Proxies and environment variables are ignored.
-func OpenS3(t model.BackupTarget, allowed func(netip.Addr) error) (*S3, error) {
+// OpenS3 returns a Store for a bucket. allowed checks each address before a connection, after names were resolved and at
+// each redirect. With a proxy, this is the proxy's address. Environment variables are ignored.
+func OpenS3(t model.BackupTarget, allowed netguard.Check) (*S3, error) {
 	at, err := t.Bucket()
 	if err != nil {
 		return nil, err
 	}
-	d := net.Dialer{Timeout: dialTime, Control: func(_, address string, raw syscall.RawConn) error {
-		to, err := netip.ParseAddrPort(address)
-		if err != nil {
-			return fmt.Errorf("read address: %w", err)
-		}
-		if err := allowed(to.Addr().Unmap().WithZone("")); err != nil {
-			return err
-		}
-		return raw.Control(func(fd uintptr) {
-			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsentMost) // only for slow lines
-		})
-	}}
-	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
-		c, err := d.DialContext(ctx, network, address)
-		if err != nil {
-			return nil, err //nolint:wrapcheck // explain does it
-		}
-		return moving{c}, nil
+	s := &S3{first: time.Second, host: at.Host, bucket: at.Name, prefix: at.Prefix}
+	if s.net, err = s.transport(t, allowed); err != nil {
+		return nil, err
 	}
-	s := &S3{first: time.Second, host: at.Host, bucket: at.Name, prefix: at.Prefix, net: &http.Transport{
-		Proxy: nil, DialContext: dial, DisableCompression: true, TLSHandshakeTimeout: dialTime,
-		ResponseHeaderTimeout: stallTime, MaxResponseHeaderBytes: 64 << 10, MaxIdleConnsPerHost: headsOnce, IdleConnTimeout: time.Minute,
-	}}
 	c, err := minio.New(at.Host, &minio.Options{
 		Creds: credentials.NewStaticV4(t.AccessKey, t.SecretKey.Reveal(), ""), Secure: at.TLS,
 		Transport: s.net, Region: t.Region, MaxRetries: tries,
@@ -94,22 +68,8 @@ func OpenS3(t model.BackupTarget, allowed func(netip.Addr) error) (*S3, error) {
 	return s, nil
 }
 
-// A moving connection fails if it makes no progress for stallTime.
-type moving struct{ net.Conn }
-
-func (c moving) Read(p []byte) (int, error) {
-	if err := c.SetDeadline(time.Now().Add(stallTime)); err != nil {
-		return 0, err //nolint:wrapcheck // it is the same connection
-	}
-	return c.Conn.Read(p) //nolint:wrapcheck // it is the same connection
-}
-
-func (c moving) Write(p []byte) (int, error) {
-	if err := c.SetDeadline(time.Now().Add(stallTime)); err != nil { // also for the answer, for which another goroutine waits
-		return 0, err //nolint:wrapcheck // it is the same connection
-	}
-	return c.Conn.Write(p) //nolint:wrapcheck // it is the same connection
-}
+// Pace limits the bytes per second that the store sends. It is called before the first request.
+func (s *S3) Pace(limit *rate.Limiter) { s.limit = limit }
 
 // Close implements Store.
 func (s *S3) Close() error {
@@ -141,7 +101,7 @@ func (s *S3) patiently(ctx context.Context, request func(context.Context) error)
 
 // passes reports whether the same request may succeed later.
 func passes(err error) bool {
-	if _, refused := errors.AsType[*model.Error](err); refused { // the address
+	if _, refused := errors.AsType[*model.Error](err); refused || isUntrusted(err) { // the address, the proxy or the certificate
 		return false
 	}
 	answer := minio.ToErrorResponse(err)
@@ -291,7 +251,12 @@ func (s *S3) explain(err error) error {
 		return nil
 	}
 	if coded, ok := errors.AsType[*model.Error](err); ok {
-		return coded // about the address
+		return coded // about the address or the proxy
+	}
+	if isUntrusted(err) {
+		return model.Errorf(model.Denied,
+			"the certificate of the S3 server %s is not trusted (%s); if it is from an authority of your own, give the authority's certificate with --ca-file",
+			s.host, model.Legible(model.WithoutAddress(err).Error()))
 	}
 	answer := minio.ToErrorResponse(err)
 	switch {
@@ -305,6 +270,10 @@ func (s *S3) explain(err error) error {
 		return model.Errorf(model.NoSpace, "the bucket %s is full", s.bucket)
 	case answer.Code == "RequestTimeTooSkewed":
 		return model.Errorf(model.Unavailable, "the clock of this node differs by more than 15 minutes from that of the S3 server %s", s.host)
+	case answer.Code == "InvalidToken", answer.Code == "ExpiredToken":
+		return model.Errorf(model.Denied, "the S3 server %s takes the access key for a temporary one; backups need a permanent key", s.host)
+	case answer.StatusCode == http.StatusProxyAuthRequired:
+		return refusedByProxy(answer.StatusCode)
 	case answer.Code == "InvalidObjectState":
 		return model.Errorf(model.Unavailable, "the S3 server %s has moved objects of the bucket %s to an archive, from which they cannot be read directly", s.host, s.bucket)
 	case answer.StatusCode == http.StatusMovedPermanently:

@@ -3,9 +3,11 @@ package depot
 import (
 	"context"
 	"encoding/binary"
+	"maps"
 	"path"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
@@ -22,54 +24,31 @@ type Finding struct {
 	Backups []Head // backups that cannot be fully restored; in some, only VM, ID and Taken are set
 }
 
-// Verify reads all data of all backups and checks its authentication tags. It marks damaged packs, so that
-// the next backup of each machine sends the data in them again.
+// Verify reads all data of all backups and checks its authentication tags. Then it tries to restore the newest backup of each
+// machine (trial.go). It marks damaged packs, so that the next backup of each machine sends the data in them again.
+//
+// Invariant: a pack is damaged only if two reads agree, and if a backup that still exists uses it. A verification may take
+// days, in which backups expire and their packs are deleted.
 func (d *Depot) Verify(ctx context.Context, progress func(done, total model.Bytes)) (findings []Finding, err error) {
 	all, findings, err := d.readable(ctx)
 	if err != nil {
 		return nil, err
 	}
-	there, err := d.packs(ctx)
+	sizes := packsOfAll(all)
+	var done atomic.Int64
+	var total int64
+	for _, size := range sizes {
+		total += size
+	}
+	for _, b := range newestOfEach(all) {
+		total += b.used()
+	}
+	advance := func(by int64) { progress(model.Bytes(done.Add(by)), model.Bytes(total)) }
+	bad, err := d.checkAll(ctx, sizes, advance)
+	if err == nil && len(bad) > 0 {
+		all, bad, err = d.confirm(ctx, all, bad)
+	}
 	if err != nil {
-		return nil, err
-	}
-	sizes := map[ID]int64{}
-	var done, total model.Bytes
-	for _, b := range all {
-		for _, v := range b.Volumes {
-			for _, u := range v.Packs {
-				if _, again := sizes[u.Pack]; !again {
-					total += model.Bytes(u.Size)
-				}
-				sizes[u.Pack] = u.Size
-			}
-		}
-	}
-	var mu sync.Mutex // guards bad and done
-	bad := map[ID]damage{}
-	group, inner := errgroup.WithContext(ctx)
-	group.SetLimit(verifyOnce)
-	for pack, size := range sizes {
-		group.Go(func() error {
-			var found damage
-			var err error
-			if _, is := there[pack]; is {
-				found, err = d.check(inner, pack, size)
-			} else {
-				found = damage{missing: true}
-			}
-			mu.Lock()
-			if err == nil && (found.missing || len(found.pieces) > 0) {
-				bad[pack] = found
-			}
-			done += model.Bytes(size)
-			now := done
-			mu.Unlock()
-			progress(now, total)
-			return err
-		})
-	}
-	if err := group.Wait(); err != nil {
 		return nil, err
 	}
 	affected, err := d.affected(ctx, all, bad)
@@ -82,7 +61,71 @@ func (d *Depot) Verify(ctx context.Context, progress func(done, total model.Byte
 		}
 		findings = append(findings, Finding{Object: packName(pack), Missing: found.missing, Backups: affected[pack]})
 	}
-	return findings, nil
+	return d.tryRestores(ctx, all, findings, advance)
+}
+
+// packsOfAll returns the packs that some backups need, with their sizes.
+func packsOfAll(all []Backup) map[ID]int64 {
+	sizes := map[ID]int64{}
+	for _, b := range all {
+		for pack, size := range b.packs() {
+			sizes[pack] = max(sizes[pack], size)
+		}
+	}
+	return sizes
+}
+
+// checkAll reads packs, and returns the damaged ones. It calls advance with the size of each pack.
+func (d *Depot) checkAll(ctx context.Context, sizes map[ID]int64, advance func(int64)) (map[ID]damage, error) {
+	var mu sync.Mutex // guards bad
+	bad := map[ID]damage{}
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(verifyOnce)
+	for pack, size := range sizes {
+		group.Go(func() error {
+			found, err := d.check(ctx, pack, size)
+			if err == nil && (found.missing || len(found.pieces) > 0) {
+				mu.Lock()
+				bad[pack] = found
+				mu.Unlock()
+			}
+			advance(size)
+			return err
+		})
+	}
+	return bad, group.Wait()
+}
+
+// confirm reads damaged packs again. It returns the backups that still exist, and their packs that are still damaged.
+func (d *Depot) confirm(ctx context.Context, all []Backup, suspects map[ID]damage) (left []Backup, bad map[ID]damage, err error) {
+	sizes := packsOfAll(all)
+	maps.DeleteFunc(sizes, func(pack ID, _ int64) bool { _, is := suspects[pack]; return !is })
+	if bad, err = d.checkAll(ctx, sizes, func(int64) {}); err != nil {
+		return nil, nil, err
+	}
+	if left, err = d.remaining(ctx, all); err != nil {
+		return nil, nil, err
+	}
+	sizes = packsOfAll(left)
+	maps.DeleteFunc(bad, func(pack ID, _ damage) bool { _, needed := sizes[pack]; return !needed })
+	return left, bad, nil
+}
+
+// remaining returns the backups that were not deleted meanwhile. It fails if the whole depot is gone, because then the store is
+// out of reach, and nothing in it is damaged.
+func (d *Depot) remaining(ctx context.Context, all []Backup) ([]Backup, error) {
+	objects, err := d.store.List(ctx, backups)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := readFormat(ctx, d.store); err != nil {
+		return nil, err
+	}
+	there := map[string]bool{}
+	for _, o := range objects {
+		there[o.Name] = true
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(b Backup) bool { return !there[objectOf(backups, b.VM, b.ID)] }), nil
 }
 
 // mark marks a pack as damaged. It returns why, or the error that prevented the mark.

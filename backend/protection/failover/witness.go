@@ -2,10 +2,12 @@ package failover
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
 
+	"drystone.example/drystone/backend/base/netguard"
 	"drystone.example/drystone/backend/cluster/meta/state"
 	"drystone.example/drystone/backend/model"
 	"drystone.example/drystone/backend/protection/replica"
@@ -67,8 +69,18 @@ func askWitness(ctx context.Context, view *state.View, w model.Witness, machines
 	for _, vm := range machines {
 		terms = append(terms, model.Taken{VM: vm.ID, Term: vm.Term})
 	}
-	a, err := witness.Ask(ctx, w, self.ID, terms)
+	a, err := witness.Ask(ctx, w, self.ID, terms, allowed(view, w))
 	return a.Taken, err
+}
+
+// allowed returns the check for the address of a witness. An IP address in the record passes: it was checked when it was
+// set, or an earlier release has set it, for example for a tunnel that begins on each node.
+func allowed(view *state.View, w model.Witness) netguard.Check {
+	was, _ := view.Witness(w.Peer)
+	if _, err := netip.ParseAddrPort(w.Address); err == nil && was.Address == w.Address {
+		return func(netip.Addr) error { return nil }
+	}
+	return netguard.Outside(view.Nodes())
 }
 
 // TellWitness reports to a witness which machines this cluster has. It ignores the machines in the answer that another
@@ -89,7 +101,7 @@ func checkWitness(ctx context.Context, view *state.View, f model.Failover) []mod
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	self, _ := view.Cluster()
-	a, err := witness.Ask(ctx, w, self.ID, nil)
+	a, err := witness.Ask(ctx, w, self.ID, nil, allowed(view, w))
 	switch {
 	case err != nil:
 		return []model.Check{warns("witness", w.Address, "%s", sentence(err))}

@@ -173,3 +173,12 @@ func TestWitnessIsChecked(t *testing.T) {
 	c.apply(command.WitnessSet{Witness: model.Witness{Peer: north, Address: silent.Addr().String()}, Token: command.Keep(token)})
 	check(model.CheckWarns, "does not answer")
 }
+
+// A new witness cannot be on a node of the cluster.
+func TestWitnessAddress(t *testing.T) {
+	address, token := startWitness(t)
+	err := TellWitness(t.Context(), newSouthern(t).store.View(), model.Witness{Peer: north, Address: address, Token: token})
+	if err == nil || !strings.Contains(err.Error(), "belongs to a node of this cluster") {
+		t.Errorf("a witness on the node itself: %v", err)
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"drystone.example/drystone/backend/api/schema"
+	"drystone.example/drystone/backend/base/netguard"
 	"drystone.example/drystone/backend/client"
 	"drystone.example/drystone/backend/cluster/meta"
 	"drystone.example/drystone/backend/cluster/meta/command"
@@ -88,20 +89,26 @@ func (c *Pairing) learn(ctx context.Context, view *state.View, now replica.Card)
 	if now.Groups == nil || view.Level() < command.Since["group.learn"].Level {
 		return nil
 	}
+	// With three clusters, a peer may report a group that this cluster shares with another one. The record would refuse it,
+	// and all other groups with it.
+	groups := slices.DeleteFunc(slices.Clone(*now.Groups), func(g model.Group) bool {
+		was, err := view.Group(g.ID)
+		return err == nil && was.Owner != now.ID && was.Peer != now.ID
+	})
 	known := 0
 	for _, g := range view.Groups() {
 		if g.Owner == now.ID {
 			known++
 		}
 	}
-	news := slices.ContainsFunc(*now.Groups, func(g model.Group) bool {
+	news := slices.ContainsFunc(groups, func(g model.Group) bool {
 		was, err := view.Group(g.ID)
 		return err != nil || was.Term < g.Term || !strings.HasPrefix(was.Name, g.Name) || !slices.Equal(was.Machines, g.Machines) || !slices.Equal(was.Networks, g.Networks) || was.Approval != g.Approval
 	})
-	if !news && known == len(*now.Groups) {
+	if !news && known == len(groups) {
 		return nil
 	}
-	_, err := c.Record.Apply(ctx, model.System, command.GroupLearn{Peer: now.ID, Groups: *now.Groups})
+	_, err := c.Record.Apply(ctx, model.System, command.GroupLearn{Peer: now.ID, Groups: groups})
 	return err
 }
 
@@ -168,8 +175,8 @@ func (c *Pairing) met(ctx context.Context, now replica.Card, complete bool) (rep
 			return replica.Card{}, err
 		}
 	}
-	if err := c.learn(ctx, view, now); err != nil {
-		return replica.Card{}, err
+	if err := c.learn(ctx, view, now); err != nil { // the peer must still hear which machines this cluster has taken over
+		c.Log.Debug("groups of a peer were not recorded", "peer", now.ID, "err", err)
 	}
 	return c.cardFor(c.Record.Local(), now.ID)
 }
@@ -302,7 +309,8 @@ func (c *Pairing) AddPeer(ctx context.Context, by model.Actor, spec schema.PeerS
 	if err != nil {
 		return p, nil, err
 	}
-	there := client.WithTLS(config.WithPort(spec.Address, config.APIPort), pki.JoinerTLS(token.Fingerprint), model.Secret{})
+	there := client.WithTLS(config.WithPort(spec.Address, config.APIPort), pki.JoinerTLS(token.Fingerprint), model.Secret{},
+		netguard.Outside(view.Nodes()))
 	defer there.Close()
 	other, err := there.Pair(ctx, schema.PairRequest{TokenID: token.ID, Secret: token.Secret.Reveal(), Cluster: schema.IdentityOf(card.Peer)})
 	if err != nil {

@@ -5,9 +5,12 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"log/slog"
+	"net"
+	"strings"
 	"testing"
 
 	"drystone.example/drystone/backend/agent/local/localtest"
+	"drystone.example/drystone/backend/api/schema"
 	"drystone.example/drystone/backend/cluster/meta/command"
 	"drystone.example/drystone/backend/cluster/pki"
 	"drystone.example/drystone/backend/cluster/wire/wiretest"
@@ -114,5 +117,50 @@ func TestPeerCannotLockNodesOut(t *testing.T) {
 				t.Errorf("after the list %v, the node %d is refused", list, id)
 			}
 		}
+	}
+}
+
+// Pairing does not connect to a node of this cluster.
+func TestPeerAddress(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	p := pair(t)
+	self := p.c.Record.Local().Nodes()[0]
+	if _, err := p.c.Record.Apply(t.Context(), model.System, command.NodeUpdate{Node: self.ID, Level: model.Level, Address: "127.0.0.1"}); err != nil {
+		t.Fatal(err)
+	}
+	token := pki.NewToken(pki.Fingerprint{}).Reveal()
+	_, _, err = p.c.AddPeer(t.Context(), model.System, schema.PeerSpec{Address: l.Addr().String(), Token: token})
+	if err == nil || !strings.Contains(err.Error(), "belongs to a node of this cluster") {
+		t.Errorf("pairing with the own address: %v", err)
+	}
+}
+
+// A group that this cluster shares with a third one does not keep it from learning the peer's other groups.
+func TestDisputedGroupStopsNoOther(t *testing.T) {
+	p := pair(t)
+	self, _ := p.c.Record.Local().Cluster()
+	third := &peer{t, wiretest.NewCluster(t), p.c}
+	west := third.card(1, 1)
+	west.Name = "west"
+	if _, err := p.c.Record.Apply(t.Context(), model.System, command.PeerSet{Peer: west.Peer}); err != nil {
+		t.Fatal(err)
+	}
+	group := func(id model.GroupID, owner model.ClusterID, term uint64) model.Group {
+		return model.Group{
+			ID: id, Name: "g" + id.String(), Owner: owner, Peer: self.ID, Term: term,
+			Machines: []model.GroupMachine{{VM: model.VMID(id), Name: "web", Stage: 1}},
+		}
+	}
+	west.Groups = &[]model.Group{group(1, west.ID, 0)}
+	third.after(west)
+	north := p.card(1, 1, 2, 3)
+	north.Groups = &[]model.Group{group(1, north.ID, 1), group(2, north.ID, 0)}
+	p.after(north)
+	if all := p.c.Record.Local().Groups(); len(all) != 2 || all[0].Owner != west.ID {
+		t.Errorf("the groups are %+v", all)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"drystone.example/drystone/backend/base/netguard"
 	"drystone.example/drystone/backend/model"
 )
 
@@ -38,9 +39,9 @@ type Dialer interface {
 }
 
 // NewDialer makes a Dialer. prove returns the TLS configuration that authenticates this node and the peer to
-// each other.
-func NewDialer(prove func(model.Peer) *tls.Config) Dialer {
-	return &dialer{prove: prove, all: map[model.ClusterID]connected{}, last: map[model.ClusterID]model.NodeID{}}
+// each other. The peer chooses the addresses of its nodes, so each address must pass the checks.
+func NewDialer(prove func(model.Peer) *tls.Config, checks ...netguard.Check) Dialer {
+	return &dialer{prove: prove, checks: checks, all: map[model.ClusterID]connected{}, last: map[model.ClusterID]model.NodeID{}}
 }
 
 // NewDialerOver makes a Dialer that sends all requests over a given transport. Tests use it instead of a network.
@@ -53,7 +54,8 @@ func (*over) nodes(p model.Peer, first uint64) []model.PeerNode { return order(p
 func (*over) answered(model.ClusterID, model.NodeID)            {}
 
 type dialer struct {
-	prove func(model.Peer) *tls.Config
+	prove  func(model.Peer) *tls.Config
+	checks []netguard.Check
 
 	mu   sync.Mutex // guards the fields below; no code blocks while it holds mu
 	all  map[model.ClusterID]connected
@@ -99,14 +101,20 @@ func (d *dialer) client(p model.Peer) *http.Client {
 	if now.http != nil {
 		now.http.CloseIdleConnections() // busy connections close after their requests
 	}
-	now = connected{http: newClient(d.prove(p)), roots: p.Roots, since: time.Now()}
+	now = connected{http: newClient(d.prove(p), d.checks), roots: p.Roots, since: time.Now()}
 	d.all[p.ID] = now
 	return now.http
 }
 
-func newClient(prove *tls.Config) *http.Client {
+func newClient(prove *tls.Config, checks []netguard.Check) *http.Client {
+	control := func(network, address string, c syscall.RawConn) error {
+		if err := netguard.Control(checks...)(network, address, c); err != nil {
+			return err
+		}
+		return setUserTimeout(c)
+	}
 	return &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, Transport: &http.Transport{
-		DialContext: (&net.Dialer{Timeout: dialTime, Control: setUserTimeout, KeepAliveConfig: net.KeepAliveConfig{
+		DialContext: (&net.Dialer{Timeout: dialTime, Control: control, KeepAliveConfig: net.KeepAliveConfig{
 			Enable: true, Idle: keepAliveIdle, Interval: keepAliveInterval, Count: keepAliveCount,
 		}}).DialContext,
 		TLSClientConfig:     prove,
@@ -117,7 +125,7 @@ func newClient(prove *tls.Config) *http.Client {
 	}}
 }
 
-func setUserTimeout(_, _ string, c syscall.RawConn) (err error) {
+func setUserTimeout(c syscall.RawConn) (err error) {
 	failed := c.Control(func(fd uintptr) {
 		err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(userTimeout.Milliseconds()))
 	})

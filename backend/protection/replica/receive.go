@@ -49,6 +49,7 @@ type Receiver struct {
 	all map[model.VMID]*session
 
 	hadRoom atomic.Int64 // when Room last found space, in Unix milliseconds
+	waiting waitingFiles
 }
 
 // NewReceiver makes a Receiver. It releases volumes only while Run runs.
@@ -323,6 +324,8 @@ func (r *Receiver) publish(ctx context.Context, peer model.Peer, id model.VMID, 
 		return errEnded
 	case s.published:
 		return nil // the request was repeated, because the answer was lost
+	case len(r.missingFiles(s.hello.Machine)) > 0:
+		return errEnded // they were deleted during a long transfer; the next one sends them again
 	}
 	ctx, cancel := context.WithTimeout(ctx, publishTime)
 	defer cancel()
@@ -384,18 +387,6 @@ func (r *Receiver) committing(cmd command.ReplicaPublish) func(context.Context, 
 		}
 		return now, err
 	}
-}
-
-func (r *Receiver) missingFiles(vm model.VM) (list []string) {
-	if vm.Boot == nil {
-		return nil
-	}
-	for _, f := range []model.FileRef{vm.Boot.Kernel, vm.Boot.Initrd} {
-		if f.SHA256 != "" && !r.Agent.Images.HasFile(f.SHA256) {
-			list = append(list, f.SHA256)
-		}
-	}
-	return list
 }
 
 // Run releases the volumes of a copy if another node wants to hold them, or if there was no transfer for holdIdle. When

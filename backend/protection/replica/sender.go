@@ -81,7 +81,7 @@ func pause(view *state.View) time.Duration {
 	return lookEvery
 }
 
-// due returns the machines of this node to send now, those with the oldest copies first. It enters them in the queue,
+// due returns the machines of this node to send now, those that have waited longest first. It enters them in the queue,
 // and the caller must call ended for each.
 func (s *Sender) due(view *state.View) (list []model.Protection) {
 	first := sync.OnceValue(func() func(model.Protection, model.VM) bool { return firstOfFamily(view) })
@@ -94,7 +94,9 @@ func (s *Sender) due(view *state.View) (list []model.Protection) {
 			list = append(list, p)
 		}
 	}
-	slices.SortStableFunc(list, func(a, b model.Protection) int { return a.SentOf.Compare(b.SentOf) })
+	slices.SortStableFunc(list, func(a, b model.Protection) int {
+		return s.queue.Served(a.VM, a.SentOf).Compare(s.queue.Served(b.VM, b.SentOf))
+	})
 	return slices.DeleteFunc(list, func(p model.Protection) bool { return !s.queue.Begin(p.VM, p.Sent == 0) })
 }
 
@@ -359,10 +361,7 @@ func (s *Sender) sendTo(ctx context.Context, l *link, view *state.View, h hello,
 
 // sendFiles sends the boot files that the other cluster lacks.
 func (s *Sender) sendFiles(ctx context.Context, l *link, vm model.VM, digests []string) error {
-	if vm.Boot == nil {
-		return nil
-	}
-	for _, ref := range []model.FileRef{vm.Boot.Kernel, vm.Boot.Initrd} {
+	for _, ref := range vm.BootFiles() {
 		if !slices.Contains(digests, ref.SHA256) {
 			continue
 		}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"slices"
 	"strconv"
 	"time"
 
@@ -16,9 +15,6 @@ import (
 // requestTime is how long a request may take. A link may be slow, and the end of a large transfer takes some
 // time.
 const requestTime = 3 * time.Minute
-
-// maxFile is the largest boot file, as in agent.Files.
-const maxFile = 256 << 20
 
 // Paired returns the peer that sent a request, by its certificate. Its error is sent as the answer.
 type Paired func(*http.Request) (model.Peer, error)
@@ -116,25 +112,6 @@ func (r *Receiver) presence(ctx context.Context, p model.Peer, vm string) (out P
 		}
 	}
 	return out, nil
-}
-
-// file stores a boot file. It accepts only files that a machine under transfer needs, because nothing else
-// limits their number.
-func (r *Receiver) file(ctx context.Context, peer model.Peer, req *http.Request) error {
-	id, err := model.ParseID[model.VMID](req.PathValue("vm"))
-	if err != nil {
-		return err
-	}
-	s := r.session(id)
-	s.turn.RLock()
-	digest, wanted := req.PathValue("digest"), s.peer == peer.ID && !s.ended
-	wanted = wanted && slices.Contains(r.missingFiles(s.hello.Machine), digest)
-	s.turn.RUnlock()
-	if !wanted {
-		return model.Errorf(model.Denied, "no machine that is being copied needs the file %.12s", digest)
-	}
-	_, err = r.Agent.Images.PutFile(ctx, digest, io.LimitReader(req.Body, maxFile+1))
-	return err
 }
 
 func serve(paired Paired, w http.ResponseWriter, req *http.Request,

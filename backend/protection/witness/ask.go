@@ -6,8 +6,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 
+	"drystone.example/drystone/backend/base/netguard"
 	"drystone.example/drystone/backend/cluster/pki"
 	"drystone.example/drystone/backend/model"
 )
@@ -31,8 +33,9 @@ type problem struct {
 }
 
 // Ask tells a witness the terms of this cluster's machines, and returns which of them the peer has taken
-// over.
-func Ask(ctx context.Context, w model.Witness, self model.ClusterID, machines []model.Taken) (a Answer, err error) {
+// over. The address of the witness must pass the checks.
+func Ask(ctx context.Context, w model.Witness, self model.ClusterID, machines []model.Taken, checks ...netguard.Check,
+) (a Answer, err error) {
 	token, err := pki.ParseToken(w.Token.Reveal())
 	if err != nil {
 		return a, err
@@ -46,8 +49,9 @@ func Ask(ctx context.Context, w model.Witness, self model.ClusterID, machines []
 		return a, model.Errorf(model.Invalid, "the address of the witness is not valid")
 	}
 	req.SetBasicAuth(token.ID, token.Secret.Reveal())
+	dialer := net.Dialer{Control: netguard.Control(checks...)}
 	client := http.Client{
-		Transport:     &http.Transport{TLSClientConfig: pki.JoinerTLS(token.Fingerprint), DisableKeepAlives: true},
+		Transport:     &http.Transport{DialContext: dialer.DialContext, TLSClientConfig: pki.JoinerTLS(token.Fingerprint), DisableKeepAlives: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	resp, err := client.Do(req)

@@ -18,9 +18,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
+	"drystone.example/drystone/backend/base/netguard"
 	"drystone.example/drystone/backend/model"
 )
 
@@ -48,7 +48,7 @@ func New(inside func() []netip.Prefix) *Client {
 
 // outside refuses an address that is not public, or that is in one of some networks.
 func outside(a netip.Addr, inside []netip.Prefix) error {
-	a = Destination(a)
+	a = netguard.Destination(a)
 	if err := public(a); err != nil {
 		return err
 	}
@@ -59,13 +59,7 @@ func outside(a netip.Addr, inside []netip.Prefix) error {
 }
 
 func newClient(allowed func(netip.Addr) error) *Client {
-	d := net.Dialer{Timeout: dialTime, Control: func(_, address string, _ syscall.RawConn) error {
-		to, err := netip.ParseAddrPort(address)
-		if err != nil {
-			return fmt.Errorf("read address: %w", err)
-		}
-		return allowed(to.Addr().Unmap().WithZone(""))
-	}}
+	d := net.Dialer{Timeout: dialTime, Control: netguard.Control(allowed)}
 	return &Client{http: &http.Client{
 		Transport: &http.Transport{
 			Proxy: nil, DialContext: d.DialContext, DisableKeepAlives: true, DisableCompression: true,
@@ -111,35 +105,10 @@ var special = []netip.Prefix{
 	netip.MustParsePrefix("fec0::/10"),
 }
 
-// nat64 has the addresses by which a network with only IPv6 reaches IPv4 addresses (RFC 6052).
-var nat64 = netip.MustParsePrefix("64:ff9b::/96")
-
-// Destination returns the IPv4 address that an address of nat64 leads to. It returns other addresses as they are.
-func Destination(a netip.Addr) netip.Addr {
-	if !nat64.Contains(a) {
-		return a
-	}
-	all := a.As16()
-	return netip.AddrFrom4([4]byte(all[12:]))
-}
-
-// translated has other networks of IPv6 whose addresses contain an IPv4 address.
-var translated = []netip.Prefix{
-	netip.MustParsePrefix("64:ff9b:1::/48"),
-	netip.MustParsePrefix("2002::/16"),
-	netip.MustParsePrefix("2001::/32"),
-	netip.MustParsePrefix("::/96"),
-}
-
-// Translated reports whether an IPv6 address stands for an IPv4 address that Destination does not know.
-func Translated(a netip.Addr) bool {
-	return slices.ContainsFunc(translated, func(p netip.Prefix) bool { return p.Contains(a) })
-}
-
 // public refuses an address that is not one of the public network.
 func public(a netip.Addr) error {
-	a = Destination(a)
-	if !a.IsGlobalUnicast() || a.IsPrivate() || Translated(a) ||
+	a = netguard.Destination(a)
+	if !a.IsGlobalUnicast() || a.IsPrivate() || netguard.Translated(a) ||
 		slices.ContainsFunc(special, func(p netip.Prefix) bool { return p.Contains(a) }) {
 		return refused(a)
 	}

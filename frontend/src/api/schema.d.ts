@@ -90,7 +90,7 @@ export interface paths {
         options?: never;
         head?: never;
         /**
-         * Replace the access key of a bucket
+         * Change the settings or the access key of a backup target
          * @description Needs the role admin.
          */
         patch: operations["change-backup-target"];
@@ -1741,7 +1741,7 @@ export interface paths {
         put?: never;
         /**
          * Create a join token
-         * @description Needs the role admin.
+         * @description Needs the role owner.
          */
         post: operations["create-token"];
         delete?: never;
@@ -2736,9 +2736,23 @@ export interface components {
             /** @description absolute path of the folder, the same on every node; absent: the target is a bucket */
             folder?: string;
             id: string;
+            /**
+             * Format: int64
+             * @description bytes per second that each node sends at most; absent: no limit
+             */
+            limit_bytes?: number;
             /** @description names of the machines whose scheduled snapshots are backed up there */
             machines: string[];
             name: string;
+            /**
+             * Format: date-time
+             * @description absent: only on request
+             */
+            next_verification?: string;
+            /** @description authorities of your own are trusted for the S3 server */
+            own_ca?: boolean;
+            /** @description absent: the nodes reach the S3 server directly */
+            proxy?: string;
             region?: string;
             /** @description https://SERVER/BUCKET/PREFIX */
             url?: string;
@@ -2747,17 +2761,46 @@ export interface components {
              * @description when all backups there were last verified; absent: never
              */
             verified?: string;
+            /**
+             * Format: int64
+             * @description days between two verifications that run by themselves; -1: there are none
+             */
+            verify_days: number;
         };
         BackupTargetChange: {
-            access_key: string;
+            /** @description absent: the key stays */
+            access_key?: string;
+            /** @description certificates of authorities that are trusted for the S3 server, as PEM; empty: only those of the system */
+            ca?: string;
+            /**
+             * Format: int64
+             * @description bytes per second that each node sends to the S3 server at most; 0: no limit
+             */
+            limit_bytes?: number;
+            /** @description http://SERVER:PORT of a proxy for the S3 server; empty: none */
+            proxy?: string;
             /** @description secret of the access key; no answer contains it */
-            secret_key: string;
+            secret_key?: string;
+            /**
+             * Format: int64
+             * @description days between two verifications that run by themselves; -1: none; 0: the default, 30
+             */
+            verify_days?: number;
         };
         BackupTargetSpec: {
             access_key?: string;
+            /** @description certificates of authorities that are trusted for the S3 server, as PEM; empty: only those of the system */
+            ca?: string;
             /** @description absolute path below a folder that export_dirs lists in node.json of each node */
             folder?: string;
+            /**
+             * Format: int64
+             * @description bytes per second that each node sends to the S3 server at most; 0: no limit
+             */
+            limit_bytes?: number;
             name: string;
+            /** @description http://SERVER:PORT of a proxy for the S3 server; empty: none */
+            proxy?: string;
             /** @description recovery key of existing backups at the target; absent: there are no backups */
             recovery_key?: string;
             /** @description absent: the server reports it */
@@ -2766,6 +2809,11 @@ export interface components {
             secret_key?: string;
             /** @description https://SERVER/BUCKET or https://SERVER/BUCKET/PREFIX */
             url?: string;
+            /**
+             * Format: int64
+             * @description days between two verifications that run by themselves; -1: none; 0: the default, 30
+             */
+            verify_days?: number;
         };
         BackupUsage: {
             /**
@@ -3853,9 +3901,23 @@ export interface components {
             /** @description absolute path of the folder, the same on every node; absent: the target is a bucket */
             folder?: string;
             id: string;
+            /**
+             * Format: int64
+             * @description bytes per second that each node sends at most; absent: no limit
+             */
+            limit_bytes?: number;
             /** @description names of the machines whose scheduled snapshots are backed up there */
             machines: string[];
             name: string;
+            /**
+             * Format: date-time
+             * @description absent: only on request
+             */
+            next_verification?: string;
+            /** @description authorities of your own are trusted for the S3 server */
+            own_ca?: boolean;
+            /** @description absent: the nodes reach the S3 server directly */
+            proxy?: string;
             /** @description opens the backups on any cluster; no other answer contains it; absent: the request contained it */
             recovery_key?: string;
             region?: string;
@@ -3866,6 +3928,13 @@ export interface components {
              * @description when all backups there were last verified; absent: never
              */
             verified?: string;
+            /**
+             * Format: int64
+             * @description days between two verifications that run by themselves; -1: there are none
+             */
+            verify_days: number;
+            /** @description settings of the bucket that destroy backups or cost space */
+            warnings?: string[];
         };
         NewToken: {
             /** Format: date-time */

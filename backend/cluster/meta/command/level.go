@@ -93,7 +93,11 @@ var Since = map[string]Addition{
 	"cluster.create.node.unawaited": {Level: 2, Optional: true},
 	"token.redeem.node.unawaited":   {Level: 2, Optional: true},
 
-	"backup_target.verified.partly": {Level: 3, Optional: true},
+	"backup_target.verified.partly":        {Level: 3, Optional: true},
+	"backup_target.set.target.verify_days": {Level: 3},
+	"backup_target.set.target.proxy":       {Level: 3},
+	"backup_target.set.target.authorities": {Level: 3},
+	"backup_target.set.target.limit":       {Level: 3},
 
 	"node.reboot":                   {Level: 3},
 	"cluster.create.node.rebooting": {Level: 3, Optional: true},
