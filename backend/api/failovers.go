@@ -91,6 +91,11 @@ func failoverOf(view *state.View, f model.Failover) schema.Failover {
 	if ranTwice && !f.Decided && slices.Contains(resolvable, f.State) {
 		o.Actions = append(o.Actions, schema.FailoverResolve)
 	}
+	if view.LostToAThird(f) != nil {
+		o.Actions = slices.DeleteFunc(o.Actions, func(a schema.FailoverAction) bool {
+			return a == schema.FailoverCommit || a == schema.FailoverUndo || a == schema.FailoverResolve
+		})
+	}
 	return o
 }
 

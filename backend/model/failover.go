@@ -212,6 +212,9 @@ func (f Failover) NeedsApproval() bool {
 	return f.Kind == FailoverUnplanned && f.State == FailoverWaiting
 }
 
+// Involves reports whether a cluster is the source or the target.
+func (f Failover) Involves(cluster ClusterID) bool { return cluster == f.From || cluster == f.To }
+
 const handover = "failover-"
 
 // HandoverName returns the name of each machine's last snapshot before it moves.

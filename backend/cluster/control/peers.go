@@ -112,7 +112,7 @@ func (c *Control) takenOver(view *state.View) {
 			alarms = append(alarms, a)
 			continue
 		}
-		if _, moving := view.FailoverOf(vm.ID); vm.TakenBy == 0 || moving {
+		if f, moving := view.FailoverOf(vm.ID); vm.TakenBy == 0 || moving && f.Involves(vm.TakenBy) {
 			continue
 		}
 		peer, _ := view.Peer(vm.TakenBy)
@@ -142,7 +142,7 @@ func ranTwice(view *state.View, vm model.VM) (a model.Alarm, is bool) {
 	f, moving := view.FailoverOf(vm.ID)
 	decide := "choose which data to keep with: drystone dr resolve " + f.Name
 	switch {
-	case moving:
+	case moving && f.Involves(cmp.Or(vm.RanAt, vm.TakenBy)):
 	case here:
 		decide = fmt.Sprintf("to continue with the machine here, use: drystone replica reclaim %s; to make it a copy of the other one, use: drystone vm stop %s, and then: drystone replica follow %s", vm.Name, vm.Name, vm.Name)
 	default:

@@ -145,8 +145,29 @@ func TestTakenOverByAThird(t *testing.T) {
 	north.must(command.PeerSet{Peer: model.Peer{ID: west, Name: "west", Roots: "pem", Nodes: []model.PeerNode{{ID: 1, Address: "127.0.0.1:1"}}}})
 	north.must(command.VMTaken{VM: 1, By: west, Term: vm.Term + 1})
 	f, _ := north.rec.Local().FailoverOf(1)
+	_, committed := north.Commit(t.Context(), kim, f)
+	_, undone := north.Undo(t.Context(), kim, f)
+	for _, err := range []error{committed, undone} {
+		if err == nil || !strings.Contains(err.Error(), "replica follow web") {
+			t.Errorf("a decision about a machine that west has: %v", err)
+		}
+	}
 	north.must(command.ReplicaFollow{VM: 1})
 	north.until(f.ID, model.FailoverUndone)
+}
+
+// A copy is found by its name although a machine of this cluster has the same name. The checks then name the obstacle.
+func TestCopyWithTheNameOfAMachineHere(t *testing.T) {
+	t.Parallel()
+	south, north := twoClusters(t)
+	south.webRuns()
+	north.copyOf(webVM(1), 500)
+	north.disk(7, "other")
+	north.must(command.VMCreate{ID: 7, Name: "web", CPUs: 1, Memory: 256 << 20, Disks: []model.VMDisk{{Volume: 7}}})
+	_, err := north.Begin(t.Context(), kim, Request{Ref: "web", Kind: model.FailoverPlanned})
+	if err == nil || !strings.Contains(err.Error(), "rename") {
+		t.Errorf("got %v", err)
+	}
 }
 
 // One machine of a group is taken over. The other one can follow, because the group cannot. Protection that an operator

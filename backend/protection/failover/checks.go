@@ -28,11 +28,11 @@ func (e *Executor) find(view *state.View, ref string, alone bool) (f model.Failo
 		}
 		return f, nil
 	}
-	if vm, err := view.FindVM(ref); err == nil && vm.TakenBy == 0 {
+	r, err := view.FindReplica(ref)
+	if vm, none := view.FindVM(ref); none == nil && vm.TakenBy == 0 && (err != nil || r.VM == vm.ID) { // not another one of the same name
 		p, _ := view.Protection(vm.ID)
 		return f, runsHere(view, vm.Name, p.Peer)
 	}
-	r, err := view.FindReplica(ref)
 	if err != nil {
 		return f, model.Errorf(model.NotFound, "there is no group and no copy of a machine with the name %q", ref)
 	}

@@ -148,6 +148,8 @@ func (e *Executor) Commit(ctx context.Context, by model.Actor, f model.Failover)
 		return f, nil
 	case model.FailoverStarting, model.FailoverTrial:
 		return e.commit(ctx, by, f)
+	case model.FailoverGiven:
+		return f, givenAway(f)
 	case model.FailoverReturning:
 		return f, model.Errorf(model.Conflict, "the machines of %s are about to return to the other cluster; to keep them here, first run: drystone dr cancel %s", f.Name, f.Name)
 	}
@@ -157,6 +159,9 @@ func (e *Executor) Commit(ctx context.Context, by model.Actor, f model.Failover)
 // commit commits a failover as soon as all its machines have started.
 func (e *Executor) commit(ctx context.Context, by model.Actor, f model.Failover) (model.Failover, error) {
 	view := e.Meta.Local()
+	if err := view.LostToAThird(f); err != nil {
+		return f, err
+	}
 	if reclaimed(view, f, 1) {
 		return f, model.Errorf(model.Conflict, "the other cluster has taken machines of %s back; to let them continue there, and to keep the data from here in machines that are off, run: drystone dr undo %s", f.Name, f.Name)
 	}
@@ -192,6 +197,9 @@ func (e *Executor) Undo(ctx context.Context, by model.Actor, f model.Failover) (
 	case model.FailoverGiven:
 		return f, givenAway(f)
 	case model.FailoverProtecting, model.FailoverDone:
+		if err := e.Meta.Local().LostToAThird(f); err != nil {
+			return f, err
+		}
 		return f, model.Errorf(model.Conflict, "the failover of %s is committed; to move the machines back without losing data, run at the other cluster: drystone dr failback %s", f.Name, f.Name)
 	default:
 		return f, model.Errorf(model.Conflict, "the failover of %s is %s; as long as the source has not given the machines away, cancel it instead: drystone dr cancel %s", f.Name, f.State, f.ID)

@@ -129,6 +129,9 @@ func (e *Executor) resolve(ctx context.Context, by model.Actor, f model.Failover
 
 // tell asks the source to begin its half when it is back, so that its users can see the failover.
 func (e *Executor) tell(ctx context.Context, j *job) error {
+	if err := j.view.LostToAThird(j.Failover); err != nil {
+		return err // the source must not give its machines to this cluster
+	}
 	if j.Kind == model.FailoverUnplanned && len(j.Other) == 0 {
 		_, _ = e.askSource(ctx, j) // an error only means that the source is not ready yet
 	}

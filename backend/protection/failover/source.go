@@ -298,15 +298,22 @@ func (e *Executor) resume(ctx context.Context, j *job) error {
 	for i := range j.Machines {
 		m := &j.Machines[i]
 		vm, err := j.view.VM(m.VM)
-		if err != nil || !m.On || vm.TakenBy != 0 || !m.Started.IsZero() {
-			continue // it has started once; since then, users may switch it off
+		if err != nil || !m.On || vm.TakenBy != 0 {
+			continue
 		}
-		if vm.Status.State == model.VMRunning && (vm.Asked.Ask != model.AskShutdown || time.Since(vm.Asked.At) > resumeTime) {
-			m.Started, m.Problem = time.Now().UTC().Truncate(time.Second), ""
+		started, now := !m.Started.IsZero(), time.Now().UTC().Truncate(time.Second)
+		running := vm.Status.State == model.VMRunning
+		if !started && running && (vm.Asked.Ask != model.AskShutdown || time.Since(vm.Asked.At) > resumeTime) {
+			m.Started, started = now, true
+		}
+		if started && (running || vm.Power == model.PowerOff) { // it is started only once; since then, users may switch it off
+			m.Problem = ""
 			continue
 		}
 		if err = failure(vm); vm.Power == model.PowerOff && !vm.Runs() {
-			err = e.Start(ctx, vm)
+			if err = e.Start(ctx, vm); err == nil {
+				m.Started = now
+			}
 		}
 		m.Problem = sentence(err)
 		ready = ready && m.Problem != "" && time.Since(j.Began()) > startPatience

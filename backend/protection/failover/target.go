@@ -21,6 +21,9 @@ func (e *Executor) await(ctx context.Context, j *job) error {
 		return model.Errorf(model.Conflict, "%s has requested this failover, and another account must approve it: drystone dr approve %s", j.By, j.Name)
 	}
 	other, err := e.ask(ctx, j, true)
+	if err != nil && model.CodeOf(err) != model.Unavailable { // for example, a user has deleted a machine there just now
+		return model.Errorf(model.CodeOf(err), "the other cluster refuses: %s; to end the failover, run: drystone dr cancel %s", sentence(err), j.Name)
+	}
 	if err != nil {
 		return err
 	}
@@ -195,6 +198,9 @@ func reverting(view *state.View, vm model.VM) bool {
 
 // protect waits until the source has copies of all machines, each with a snapshot made in this cluster.
 func (e *Executor) protect(ctx context.Context, j *job) error {
+	if err := j.view.LostToAThird(j.Failover); err != nil {
+		return err
+	}
 	other, err := e.askSource(ctx, j)
 	if model.CodeOf(err) == model.Unavailable {
 		if !copiedTo(j.view, j.Failover, j.From) { // users have given the source up
@@ -289,6 +295,9 @@ func (e *Executor) keepRest(ctx context.Context, j *job, what string, then model
 // untouched checks that the source can continue with its machines, which are unchanged since it gave them away. If the
 // source has taken all of them back by force already, this cluster can give them up too.
 func (e *Executor) untouched(ctx context.Context, j *job) error {
+	if err := e.Meta.Local().LostToAThird(j.Failover); err != nil {
+		return err
+	}
 	other, err := e.askSource(ctx, j)
 	if err != nil {
 		return err

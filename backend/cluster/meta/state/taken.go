@@ -104,9 +104,25 @@ func (x *tx) notTaken(vm model.VM) error {
 	if f, is := x.failoverOf(vm.ID); is && f.State == model.FailoverGiven {
 		return movedAway(f, vm, cmp.Or(peer.Name, vm.TakenBy.String()))
 	}
+	return takenOver(vm, peer)
+}
+
+func takenOver(vm model.VM, peer model.Peer) error {
 	return model.Errorf(model.Conflict,
 		"the cluster %s has taken the machine %q over; to make the machine here a copy of the one there, use: drystone replica follow %s; to start it here again, use: drystone replica reclaim %s",
 		cmp.Or(peer.Name, vm.TakenBy.String()), vm.Name, vm.Name, vm.Name)
+}
+
+// LostToAThird returns an error if a cluster without a part in a failover has taken one of its machines over. The failover
+// cannot decide about this machine any more. The error names the commands that can, which also end the failover.
+func (v *View) LostToAThird(f model.Failover) error {
+	for _, m := range f.Machines {
+		if vm, _ := v.vms.get(m.VM); vm.TakenBy != 0 && !f.Involves(vm.TakenBy) {
+			peer, _ := v.peers.get(vm.TakenBy)
+			return takenOver(vm, peer)
+		}
+	}
+	return nil
 }
 
 // movedAway refuses to use a machine that a failover has moved to another cluster, and names the decisions that are
