@@ -107,7 +107,7 @@ var allowed = map[string]string{
 	"protection/depot":    "model base/netguard base/iobuf",
 	"protection/witness":  "model base/netguard base/atomicfile cluster/pki",
 	"protection/outbox":   "model cluster/meta/state",
-	"protection/backup":   "model base/iobuf cluster/meta cluster/meta/command cluster/meta/state cluster/schedule block/volume agent agent/local agent/volumes protection/depot protection/outbox",
+	"protection/backup":   "model base/iobuf cluster/meta cluster/meta/command cluster/meta/state cluster/schedule block/volume agent agent/guests agent/local agent/volumes protection/depot protection/outbox",
 	"protection/replica":  "model base/netguard base/iobuf cluster/meta cluster/meta/command cluster/meta/state block/volume agent agent/images agent/local agent/volumes protection/outbox",
 	"protection/failover": "model base/netguard cluster/meta cluster/meta/command cluster/meta/state cluster/placement agent/local protection/replica protection/witness",
 	"protection/pairing":  "model base/netguard cluster/meta cluster/meta/command cluster/meta/state cluster/pki api/schema client node/config protection/failover protection/replica",

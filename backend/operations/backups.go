@@ -45,9 +45,8 @@ func (s *Service) openDepot(ctx context.Context, t model.BackupTarget) (*depot.D
 	d, err := depot.Open(ctx, store, t.RecoveryKey)
 	var id depot.ID
 	if model.CodeOf(err) == model.NotFound && id.UnmarshalText([]byte(t.Depot)) == nil {
-		if again, lost := depot.Recover(ctx, store, t.RecoveryKey, id); lost == nil {
+		if d, err = depot.Recover(ctx, store, t.RecoveryKey, id); err == nil {
 			s.Log.Warn("backup target had lost the object that marks it, which was written again", "target", t.Name)
-			d, err = again, nil
 		}
 	}
 	if err != nil {
@@ -75,8 +74,18 @@ func (s *Service) openStore(ctx context.Context, t model.BackupTarget, create bo
 
 // openBucket opens the bucket of a backup target. All uploads of this node to the target share its limit.
 func (s *Service) openBucket(ctx context.Context, t model.BackupTarget) (*depot.S3, error) {
-	s.Agent.Reports(ctx) // with the addresses of the other nodes
-	bucket, err := depot.OpenS3(t, func(a netip.Addr) error { return backupServer(a, s.Record.Local().Nodes(), s.Agent.Addresses()...) })
+	was, _ := s.Record.Local().BackupTarget(t.ID)
+	known := was.URL == t.URL && was.Proxy == t.Proxy
+	if !known {
+		s.Agent.Reports(ctx) // with the addresses of the other nodes
+	}
+	bucket, err := depot.OpenS3(t, func(a netip.Addr) error {
+		members := s.Record.Local().Nodes()
+		if known { // a2f9903 has allowed the other addresses of nodes, and its backups must stay in reach
+			return checkServer(a, netguard.OutsideOfRecord(members))
+		}
+		return backupServer(a, members, s.Agent.Addresses()...)
+	})
 	if err == nil && t.Limit != 0 {
 		limit := s.sharedAt(t).limit
 		limit.SetLimit(rate.Limit(t.Limit))
@@ -121,10 +130,14 @@ func withOptions(t model.BackupTarget, o schema.BackupTargetOptions) (_ model.Ba
 
 // backupServer returns an error for addresses that no S3 server can have. more has further addresses of the members.
 func backupServer(a netip.Addr, members []model.Node, more ...netip.Addr) error {
+	return checkServer(a, netguard.Outside(members, more...))
+}
+
+func checkServer(a netip.Addr, check netguard.Check) error {
 	if a.IsLoopback() { // also in a cluster for development
 		return model.Errorf(model.Denied, "backups cannot be sent there: the address %s belongs to this node", a)
 	}
-	if err := netguard.Outside(members, more...)(a); err != nil {
+	if err := check(a); err != nil {
 		return model.Errorf(model.Denied, "backups cannot be sent there: %w", err)
 	}
 	return nil

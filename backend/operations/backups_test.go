@@ -87,7 +87,7 @@ func TestProbeAvoidsNodes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
+	t.Cleanup(func() { _ = l.Close() })
 	at := netip.MustParseAddrPort(l.Addr().String())
 	vm, heard := model.VM{NICs: []model.NIC{{MAC: "52:54:00:00:00:01"}}}, map[model.MAC]netip.Addr{"52:54:00:00:00:01": at.Addr()}
 	for node, ready := range map[string]bool{"127.0.0.1": false, "127.0.0.2": true} {

@@ -36,7 +36,7 @@ func (a *Agent) handleFound(ctx context.Context, view *state.View, id model.Disk
 	case a.open.hasFailed(id): // the disk stays out until the daemon starts again
 	case slices.ContainsFunc(places, func(p location) bool { return p.silent }):
 		a.scan.noteFailure(rec.ID, location{}, model.Errorf(model.Unavailable,
-			"%s does not answer, and %s may be an image of it; remove the one that is not the disk", rec.Path, places[0].path))
+			"%s does not answer, and %s may be an image of it; remove the one that is not the disk, and restart drystoned", rec.Path, places[0].path))
 	case rec.Node == a.Self:
 		a.openOwn(ctx, rec, places)
 	default:

@@ -67,7 +67,7 @@ func (f Files) Put(digest string, body io.Reader) (size model.Bytes, err error) 
 	if err := os.MkdirAll(f.dir, 0o755); err != nil { //nolint:gosec // QEMU's user reads here
 		return 0, fmt.Errorf("make folder of files: %w", err)
 	}
-	tmp, err := os.CreateTemp(f.dir, ".new-*")
+	tmp, err := os.CreateTemp(f.dir, partly+"*")
 	if err != nil {
 		return 0, fmt.Errorf("make file: %w", err)
 	}
@@ -187,9 +187,7 @@ func (a *Agent) HasFile(digest string) bool {
 
 // NeedFile is like HasFile, and keeps the file for a machine that is not in the record yet (see unneededFor).
 func (a *Agent) NeedFile(digest string) bool {
-	path, err := a.files.Path(digest)
-	now := time.Now()
-	return err == nil && os.Chtimes(path, now, now) == nil
+	return a.HasFile(digest) && a.files.mark(digest, true) == nil
 }
 
 // BootFile returns the path of a boot file on this node. The node fetches the file if necessary.
@@ -200,7 +198,25 @@ func (a *Agent) BootFile(ctx context.Context, ref model.FileRef) (path string, e
 // PutFile stores a file on this node, and asks the nodes that are up to fetch it. So a machine can start on any of
 // them, even if this node is lost. All other nodes fetch the file when they need it.
 func (a *Agent) PutFile(ctx context.Context, digest string, body io.Reader) (model.Bytes, error) {
-	size, err := a.files.Put(digest, body)
+	return a.putFile(ctx, wantedFile{SHA256: digest}, body)
+}
+
+// PutPeersFile is like PutFile, for a file that a peer sends. It is deleted when no copy needs it any more.
+func (a *Agent) PutPeersFile(ctx context.Context, digest string, body io.Reader) (model.Bytes, error) {
+	return a.putFile(ctx, wantedFile{SHA256: digest, OfPeer: true}, body)
+}
+
+// A wantedFile is the request of callFile.
+type wantedFile struct {
+	SHA256 string `json:"sha256"`
+	OfPeer bool   `json:"of_peer,omitempty"`
+}
+
+func (a *Agent) putFile(ctx context.Context, file wantedFile, body io.Reader) (model.Bytes, error) {
+	if err := a.files.mark(file.SHA256, file.OfPeer); err != nil {
+		return 0, err
+	}
+	size, err := a.files.Put(file.SHA256, body)
 	if err != nil {
 		return 0, err
 	}
@@ -210,7 +226,7 @@ func (a *Agent) PutFile(ctx context.Context, digest string, body io.Reader) (mod
 			continue
 		}
 		wait.Go(func() {
-			if err := a.Wire.Call(ctx, n.ID, callFile, model.FileRef{SHA256: digest}, nil); err != nil {
+			if err := a.Wire.Call(ctx, n.ID, callFile, file, nil); err != nil {
 				a.Log.Debug("node was not asked to fetch a file", "node", n.ID, "err", err)
 			}
 		})
@@ -219,8 +235,8 @@ func (a *Agent) PutFile(ctx context.Context, digest string, body io.Reader) (mod
 	return size, nil
 }
 
-func (a *Agent) handleFile(ctx context.Context, peer model.NodeID, ref model.FileRef) (wire.None, error) {
-	if err := validDigest(ref.SHA256); err != nil || a.NeedFile(ref.SHA256) {
+func (a *Agent) handleFile(ctx context.Context, peer model.NodeID, ref wantedFile) (wire.None, error) {
+	if err := a.files.mark(ref.SHA256, ref.OfPeer); err != nil || a.HasFile(ref.SHA256) {
 		return wire.None{}, err
 	}
 	return wire.None{}, a.fetchFrom(ctx, peer, ref.SHA256)

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -76,32 +75,29 @@ func TestFilesLeaveRoom(t *testing.T) {
 	}
 }
 
-// A boot file is deleted a day after it was last needed: by a machine, or by one that is about to arrive.
+// A boot file of a peer is deleted when it has not been needed for a day. One that a machine of this cluster has had stays,
+// because an export may name it.
 func TestBootFilesAreSwept(t *testing.T) {
 	n := localtest.Node(t)
 	a := &Agent{Node: n, files: NewFiles(t.TempDir(), local.RoomIn)}
-	used, awaited, unused := digestOf([]byte("used")), digestOf([]byte("awaited")), digestOf([]byte("unused"))
-	for _, text := range []string{"used", "awaited", "unused"} {
-		digest, old := digestOf([]byte(text)), time.Now().Add(-2*unneededFor)
-		if _, err := a.files.Put(digest, strings.NewReader(text)); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.Chtimes(filepath.Join(a.files.dir, digest), old, old); err != nil {
+	uploaded, taken, sent := digestOf([]byte("uploaded")), digestOf([]byte("taken")), digestOf([]byte("sent"))
+	if _, err := a.PutFile(t.Context(), uploaded, strings.NewReader("uploaded")); err != nil {
+		t.Fatal(err)
+	}
+	for _, text := range []string{"uploaded", "taken", "sent"} {
+		if _, err := a.PutPeersFile(t.Context(), digestOf([]byte(text)), strings.NewReader(text)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	localtest.Must(t, n, command.VMCreate{ID: 1, Name: "web", CPUs: 1, Memory: 1 << 30, Boot: &model.Boot{Kernel: model.FileRef{Name: "k", SHA256: used, Size: 4}}})
-	a.NeedFile(awaited)
 	left := func(after time.Duration, want [3]bool) {
 		t.Helper()
 		err := a.sweepFiles(t.Context(), time.Now().Add(after))
-		if got := [3]bool{a.HasFile(used), a.HasFile(awaited), a.HasFile(unused)}; err != nil || got != want {
-			t.Errorf("after %s, the used, the awaited and the unused file are there: %v, %v", after, got, err)
+		if got := [3]bool{a.HasFile(uploaded), a.HasFile(taken), a.HasFile(sent)}; err != nil || got != want {
+			t.Errorf("after %s, the uploaded file, that of a machine and that of a peer are there: %v, %v", after, got, err)
 		}
 	}
-	left(0, [3]bool{true, true, false})
-	left(2*unneededFor, [3]bool{true, false, false})
+	localtest.Must(t, n, command.VMCreate{ID: 1, Name: "web", CPUs: 1, Memory: 1 << 30, Boot: &model.Boot{Kernel: model.FileRef{Name: "k", SHA256: taken, Size: 5}}})
+	left(time.Hour, [3]bool{true, true, true})
 	localtest.Must(t, n, command.VMDelete{VM: 1})
-	left(2*unneededFor+time.Hour, [3]bool{true, false, false})
-	left(4*unneededFor, [3]bool{})
+	left(2*unneededFor, [3]bool{true, true, false})
 }

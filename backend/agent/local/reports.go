@@ -196,8 +196,9 @@ func (n *Node) Short() map[model.NodeID]model.Bytes {
 
 // Addresses returns the addresses of all network interfaces of all nodes, by their last reports.
 func (n *Node) Addresses() (list []netip.Addr) {
-	for _, u := range n.reports.all() {
-		list = append(list, u.Addresses...)
+	said := n.reports.all()
+	for _, member := range n.Meta.Local().Nodes() { // the reports of removed nodes stay
+		list = append(list, said[member.ID].Addresses...)
 	}
 	return list
 }

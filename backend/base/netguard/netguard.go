@@ -49,6 +49,15 @@ var credentials = []netip.Addr{
 // The nodes of a cluster for development have loopback addresses. Their peers and servers are on the same computer, so they
 // may use its other addresses.
 func Outside(nodes []model.Node, more ...netip.Addr) Check {
+	return outside(nodes, func(a netip.Addr) bool { return slices.Contains(more, a) || slices.Contains(Own(), a) })
+}
+
+// OutsideOfRecord is like Outside, but knows only the addresses of the nodes that the record names.
+func OutsideOfRecord(nodes []model.Node) Check {
+	return outside(nodes, func(netip.Addr) bool { return false })
+}
+
+func outside(nodes []model.Node, alsoOwn func(netip.Addr) bool) Check {
 	var own []netip.Addr
 	for _, n := range nodes {
 		if a, err := netip.ParseAddr(n.Address); err == nil {
@@ -59,7 +68,7 @@ func Outside(nodes []model.Node, more ...netip.Addr) Check {
 	return func(a netip.Addr) error {
 		a = Destination(a)
 		switch {
-		case slices.Contains(own, a), !development && (a.IsLoopback() || slices.Contains(more, a) || slices.Contains(Own(), a)):
+		case slices.Contains(own, a), !development && (a.IsLoopback() || alsoOwn(a)):
 			return model.Errorf(model.Denied, "the address %s belongs to a node of this cluster", a)
 		case !a.IsGlobalUnicast() && !a.IsLoopback(), Translated(a), slices.Contains(credentials, a):
 			return model.Errorf(model.Denied, "%s cannot be the address of a server", a)

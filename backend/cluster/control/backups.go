@@ -30,24 +30,26 @@ func backupAlarm(view *state.View, p model.Protection, interval time.Duration, n
 	return a, b.Problem != "" || late
 }
 
-// A verification may take verifyMost. After its start, a daemon has verifyAfterStart for those that are overdue, such as
-// after an upgrade.
+// A verification may take verifyMost. It gets at least verifyLeast after the leader has seen that it is due, because an
+// upgrade or a new interval can make it overdue at once.
 const (
-	verifyMost       = 7 * 24 * time.Hour
-	verifyAfterStart = 24 * time.Hour
+	verifyMost  = 7 * 24 * time.Hour
+	verifyLeast = 2 * 24 * time.Hour
 )
 
-// targetAlarms returns the alarms for backup targets that are damaged, or whose verification is overdue. started is when this
-// daemon started.
-func targetAlarms(view *state.View, started, now time.Time) (alarms []model.Alarm) {
+// targetAlarms returns the alarms for backup targets that are damaged, or whose verification is overdue.
+func (c *Control) targetAlarms(view *state.View, now time.Time) (alarms []model.Alarm) {
+	before := c.unverified
+	c.unverified = map[model.BackupTargetID]time.Time{}
 	for _, t := range view.BackupTargets() {
-		if next := t.NextVerification(now); !next.IsZero() && now.Sub(next) > verifyMost {
+		if next := t.NextVerification(now); !next.IsZero() && !next.After(now) {
+			c.unverified[t.ID] = cmp.Or(before[t.ID], now)
 			a := model.Alarm{
 				Code: "backups_unverified", Severity: model.Warning, Object: "backup target " + t.ID.String(),
-				Text: fmt.Sprintf("the verification of the backups at %s was due at %s, and has not succeeded; to see why, run: drystone backup target verify %s",
+				Text: fmt.Sprintf("the verification of the backups at %s was due at %s, and is not complete; if no task verifies them now, run: drystone backup target verify %s",
 					t.Name, dated(next, now), t.Name),
 			}
-			if _, noted := view.Condition(alarmKey(a)); noted || now.Sub(started) > verifyAfterStart {
+			if _, noted := view.Condition(alarmKey(a)); noted || now.Sub(next) > verifyMost && now.Sub(c.unverified[t.ID]) > verifyLeast {
 				alarms = append(alarms, a)
 			}
 		}

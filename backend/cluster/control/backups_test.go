@@ -8,7 +8,7 @@ import (
 	"drystone.example/drystone/backend/model"
 )
 
-// An alarm says that a verification is a week overdue. A daemon that has just started gets a day for it.
+// An alarm says that a verification is a week overdue. One that has become overdue at once gets two days.
 func TestOverdueVerificationRaisesAnAlarm(t *testing.T) {
 	leading(t, 1, 0, func(r *testLeader) {
 		r.upgrade()
@@ -17,14 +17,17 @@ func TestOverdueVerificationRaisesAnAlarm(t *testing.T) {
 		}
 		r.must(set)
 		r.must(command.BackupVerified{Target: 5})
-		raised := func(started, now int) bool {
-			return len(targetAlarms(r.rec.Local(), time.Now().AddDate(0, 0, started), time.Now().AddDate(0, 0, now))) > 0
+		raised := func(day int) bool { return len(r.targetAlarms(r.rec.Local(), time.Now().AddDate(0, 0, day))) > 0 }
+		if got := [3]bool{raised(31), raised(36), raised(38)}; got != [3]bool{false, false, true} {
+			r.t.Errorf("the alarm after 31, 36 and 38 days: %v", got)
 		}
-		if got := [3]bool{raised(0, 36), raised(0, 38), raised(38, 38)}; got != [3]bool{false, true, false} {
-			r.t.Errorf("the alarm after 36 days, after 38, and after a start: %v", got)
+		raised(20)
+		set.Target.VerifyDays = 1
+		if r.must(set); raised(20) || !raised(23) {
+			r.t.Error("a shorter interval raises the alarm at once, or never")
 		}
 		set.Target.VerifyDays = model.VerifyNever
-		if r.must(set); raised(0, 400) {
+		if r.must(set); raised(400) {
 			r.t.Error("there is an alarm although verifications are switched off")
 		}
 	})

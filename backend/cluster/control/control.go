@@ -72,6 +72,8 @@ type Control struct {
 	failures failures // used only by the loop for machines
 	observer observer
 
+	unverified map[model.BackupTargetID]time.Time // since when a verification was seen to be due; used only by protect
+
 	meetings calls // to peers
 	reports  calls // to witnesses
 
@@ -116,7 +118,7 @@ func (c *Control) Run(ctx context.Context) error {
 		c.meetings.all.Wait()
 		c.reports.all.Wait()
 		c.mover.rest()
-		c.balancer, c.failures, c.observer.since = guestBalancer{}, nil, nil
+		c.balancer, c.failures, c.observer.since, c.unverified = guestBalancer{}, nil, nil, nil
 		c.setUnplacedAlarms(nil, time.Time{})
 		c.setProtectionAlarms(nil)
 		c.forgetContacts()

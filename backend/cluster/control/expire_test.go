@@ -100,8 +100,8 @@ func TestSnapshotsFromTheFutureTakeNoPlaces(t *testing.T) {
 		t.Fatal(err)
 	}
 	var times []time.Time
-	for _, hours := range []time.Duration{-3, -2, -1, 1000, 1001, 1002} {
-		times = append(times, time.Now().Truncate(time.Hour).Add(hours*time.Hour))
+	for _, hours := range []int{-3, -2, -1, 1000, 1001, 1002} {
+		times = append(times, time.Now().Truncate(time.Hour).Add(time.Duration(hours)*time.Hour))
 	}
 	if old := new(scheduleCache).drop(1, by, times); !slices.Equal(old, []int{0, 3}) {
 		t.Errorf("the snapshots %v are deleted, want the oldest of each clock", old)

@@ -52,7 +52,7 @@ func (c *Control) protect(ctx context.Context, view *state.View) error {
 		_, err := c.cfg.Meta.Apply(ctx, model.System, command.ScheduleSet{Schedules: FirstSchedules(), First: true})
 		return err
 	}
-	list, alarms := view.Protections(), targetAlarms(view, c.began, time.Now())
+	list, alarms := view.Protections(), c.targetAlarms(view, time.Now())
 	if len(list) == 0 {
 		c.setProtectionAlarms(alarms)
 		return c.expire(ctx, view, nil)

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"drystone.example/drystone/backend/agent/guests"
 	"drystone.example/drystone/backend/agent/local"
 	"drystone.example/drystone/backend/cluster/meta/command"
 	"drystone.example/drystone/backend/model"
@@ -74,7 +75,7 @@ func (m *Maker) dueVerifications(ctx context.Context, now time.Time) []model.Bac
 		for _, task := range report.Tasks {
 			if task.Running && m.Up(node) {
 				due = slices.DeleteFunc(due, func(t model.BackupTarget) bool {
-					return task.Kind == RestoreKind || task.Kind == VerifyKind && task.Object == t.Name
+					return task.Kind == RestoreKind || task.Kind == guests.RevertKind || task.Kind == VerifyKind && task.Object == t.Name
 				})
 			}
 		}

@@ -71,7 +71,7 @@ func Recover(ctx context.Context, store Store, key model.Secret, id ID) (*Depot,
 			continue
 		}
 		if err := d.writeFormat(ctx); err != nil && model.CodeOf(err) != model.Conflict { // another node may have been first
-			return nil, err
+			return nil, model.Errorf(model.CodeOf(err), "the backup target has lost its object %s, which cannot be written again: %w", formatName, err)
 		}
 		return Open(ctx, store, key)
 	}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -61,7 +62,16 @@ func (d *Depot) Verify(ctx context.Context, progress func(done, total model.Byte
 		}
 		findings = append(findings, Finding{Object: packName(pack), Missing: found.missing, Backups: affected[pack]})
 	}
-	return d.tryRestores(ctx, all, findings, advance)
+	if findings, err = d.tryRestores(ctx, all, findings, advance); err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(findings, func(f Finding) bool { // a user may have deleted a damaged backup meanwhile
+		if !strings.HasPrefix(f.Object, backups+"/") {
+			return false
+		}
+		_, err := d.store.Read(ctx, f.Object, 0, 1)
+		return model.CodeOf(err) == model.NotFound
+	}), nil
 }
 
 // packsOfAll returns the packs that some backups need, with their sizes.
@@ -144,6 +154,9 @@ func (d *Depot) readable(ctx context.Context) (all []Backup, findings []Finding,
 	}
 	for _, l := range list {
 		b, err := d.Get(ctx, l.VM, l.ID)
+		if model.CodeOf(err) == model.Corrupt { // two reads must agree
+			b, err = d.Get(ctx, l.VM, l.ID)
+		}
 		switch model.CodeOf(err) { //nolint:exhaustive // other errors concern the whole store
 		case "":
 			all = append(all, b)

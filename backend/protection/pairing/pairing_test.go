@@ -126,7 +126,7 @@ func TestPeerAddress(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
+	t.Cleanup(func() { _ = l.Close() })
 	p := pair(t)
 	self := p.c.Record.Local().Nodes()[0]
 	if _, err := p.c.Record.Apply(t.Context(), model.System, command.NodeUpdate{Node: self.ID, Level: model.Level, Address: "127.0.0.1"}); err != nil {

@@ -74,7 +74,7 @@ func (r *Receiver) file(ctx context.Context, peer model.Peer, req *http.Request)
 		return err
 	}
 	defer ended()
-	_, err = r.Agent.Images.PutFile(ctx, digest, io.LimitReader(req.Body, maxFile+1))
+	_, err = r.Agent.Images.PutPeersFile(ctx, digest, io.LimitReader(req.Body, maxFile+1))
 	return err
 }
 

@@ -43,7 +43,7 @@ func TestPeerNamesAnAddressOfThisCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
+	t.Cleanup(func() { _ = l.Close() })
 	dial := NewDialer(func(model.Peer) *tls.Config { return nil }, netguard.Outside([]model.Node{{Address: "127.0.0.1"}}))
 	_, err = Ask(t.Context(), dial, model.Peer{ID: 1, Nodes: []model.PeerNode{{ID: 1, Address: l.Addr().String()}}}, 1)
 	if err == nil || !strings.Contains(err.Error(), "belongs to a node of this cluster") {
