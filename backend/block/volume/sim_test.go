@@ -50,12 +50,13 @@ type simWorld struct {
 	out     strings.Builder
 	outMu   sync.Mutex
 
-	hmu     sync.Mutex
-	holder  *simHolder // present one; nil: nobody serves
-	stop    chan struct{}
-	clients sync.WaitGroup
-	quiet   atomic.Bool // clients pause
-	whyNot  string      // the state of a volume that did not converge
+	hmu      sync.Mutex
+	holder   *simHolder // present one; nil: nobody serves
+	stop     chan struct{}
+	clients  sync.WaitGroup
+	quiet    atomic.Bool // clients pause
+	lostEnds bool        // a disk has lost the end of its journal
+	whyNot   string      // the state of a volume that did not converge
 
 	snapping bool                    // snapshots are cut
 	snapped  map[simSnapBlock]uint64 // the first read value of each block of a snapshot; guarded by hmu
@@ -569,6 +570,9 @@ func (w *simWorld) sameEverywhere() string {
 			b, errB := d.store.dump(rec.ID, rec.Generation, uint32(c))
 			if errA != nil || errB != nil {
 				return fmt.Sprintf("column %d: cannot compare: %v, %v", c, errA, errB)
+			}
+			if w.lostEnds {
+				a, b = withoutOwnTombs(a, b), withoutOwnTombs(b, a)
 			}
 			if what := firstDifference(a, b); what != "" {
 				return fmt.Sprintf("column %d, disks %s and %s: %s", c, first.id, d.id, what)

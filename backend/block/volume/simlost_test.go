@@ -2,9 +2,11 @@ package volume
 
 import (
 	"flag"
+	"slices"
 	"testing"
 	"time"
 
+	"drystone.example/drystone/backend/block/disk"
 	"drystone.example/drystone/backend/model"
 )
 
@@ -48,6 +50,7 @@ func (w *simWorld) loseEnd() {
 	}
 	for _, d := range victim.disks {
 		if s, ok := d.store.(*diskStore); ok && s.drive.RotEnd() {
+			w.lostEnds = true
 			w.logf("disk %d has lost the end of its journal", d.id)
 		}
 	}
@@ -83,6 +86,7 @@ func (w *simWorld) loseFill() {
 	}
 	for _, d := range victim.disks {
 		if s, ok := d.store.(*diskStore); ok && s.drive.RotEnd() {
+			w.lostEnds = true
 			w.logf("disk %d has lost the end of its journal after it was filled", d.id)
 		}
 	}
@@ -91,6 +95,18 @@ func (w *simWorld) loseFill() {
 			return
 		}
 	}
+}
+
+// withoutOwnTombs returns a listing without the pages that have only a tombstone, and that another listing lacks. A disk
+// that has lost only the removal of such a tombstone is not noticed. The page reads as zeros on both disks.
+func withoutOwnTombs(own, other []disk.Version) (rest []disk.Version) {
+	for _, have := range byPage(own) {
+		there := slices.ContainsFunc(other, func(o disk.Version) bool { return o.Page == have[0].Page })
+		if there || len(have) > 1 || have[0].Mask != 0 {
+			rest = append(rest, have...)
+		}
+	}
+	return rest
 }
 
 // calm reports whether nodes and holder are up, and each column has all its copies, which answer. Losses of
