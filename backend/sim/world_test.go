@@ -268,7 +268,11 @@ func (w *world) whole() bool {
 				served = served || v != nil && v.Err() == nil
 			}
 		}
-		rec, err := w.nodes[0].now().rec.Local().Volume(w.volume)
+		first := w.nodes[0].now()
+		if first == nil { // a slow disk delays its start
+			continue
+		}
+		rec, err := first.rec.Local().Volume(w.volume)
 		if err != nil || !served {
 			continue
 		}
