@@ -67,8 +67,8 @@ check: ## formatting, lint, layering, types: what every commit passes
 	go test ./backend/archtest
 	cd frontend && npm run --silent typecheck && npm run --silent lint
 
-# Tests of clusters that take seven to eleven minutes each, mostly to wait; make nightly runs them.
-export NIGHTLY_CLUSTERS := ^(TestDiskHangs|TestBadDevice|TestMachinesAreBalanced|TestLeaderDiesAfterEachStep|TestGuestAgentIsBad)$$
+# Tests of clusters that take up to eleven minutes each, mostly to wait; make nightly runs them.
+export NIGHTLY_CLUSTERS := ^(TestUpgradeFromTheFirstRelease|TestDiskHangs|TestBadDevice|TestMachinesAreBalanced|TestLeaderDiesAfterEachStep|TestGuestAgentIsBad)$$
 
 # Tests of clusters that make test leaves to make test-long, so that it takes less than 25 minutes on two cores.
 export LONG_CLUSTERS := ^(TestReplication|TestBothSidesRun|TestMachineOfALostNode|TestGuestAgent|TestFirmwareRemembers|TestBothClustersAreLost|TestNodeShutsDown|TestLinkIsCut|TestGuestIsGivenMore|TestAccounting|TestNICs|TestCloneIsQuiesced|TestKeysAndRootsAreReplaced|TestRunningMachineAsFiles|TestGuestsFailOver|TestBackupBySchedule|TestI440FX|TestDrain|TestFirmwareIsReverted|TestDisksGivenUp|TestOneDiskGivenUp|TestStartedElsewhere|TestFirmwareIsChanged|TestFirmwareIsCloned|TestDrives|TestTPMComesAndGoes|TestShutdownHasALimit|TestDeathIsNotNoticed|TestClonesMove|TestUpgrade|TestLeaderDiesWhileResolving|TestFailoverIsSteered)$$

@@ -98,13 +98,12 @@ func (u *upgrade) uses(round string, to ...string) {
 	u.must("volume", "clone", "data@"+round, "clone-"+round)
 }
 
-// Nodes are upgraded one by one from each release, and one is downgraded in between. Meanwhile a
+// Nodes are upgraded one by one from the last release, and one is downgraded in between. Meanwhile a
 // guest runs and a volume is written. Both keep all acknowledged data, at old and new nodes.
-func TestUpgrade(t *testing.T) {
-	t.Parallel()
-	t.Run(devcluster.FirstRelease, func(t *testing.T) { upgradeFrom(t, devcluster.FirstRelease, 1) })
-	t.Run(devcluster.LastRelease, func(t *testing.T) { upgradeFrom(t, devcluster.LastRelease, 2) })
-}
+func TestUpgrade(t *testing.T) { upgradeFrom(t, devcluster.LastRelease, 2) }
+
+// The same from the first release, whose disks get a new version when the last node is upgraded.
+func TestUpgradeFromTheFirstRelease(t *testing.T) { upgradeFrom(t, devcluster.FirstRelease, 1) }
 
 // upgradeFrom is TestUpgrade for a release whose disks have a version.
 func upgradeFrom(t *testing.T, release string, diskVersion uint32) { //nolint:thelper // it is the test
